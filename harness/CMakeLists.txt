@@ -8,6 +8,7 @@ include(PromtactUmbrella)
 # names the same commands.
 set(commands
     commands/check.cpp
+    commands/client/accept_loss.cpp
     commands/client/backup.cpp
     commands/client/cluster.cpp
     commands/client/ctl.cpp

@@ -145,6 +145,13 @@ Deadline Retrier::finish(bool connected, Result<wire::Response> response, Deadli
     alive_until_ = now + options_.attempt_timeout / 10;
     if (!response) return on_silence(response.error(), now);
     if (probe_ == Probe::in_flight && response->status == Status::ok) {
+        // Each member that is not ready is passed over once, since another may answer at once.
+        if (response->node && !response->node->ready && !request_.stale &&
+            options_.addresses.size() > 1 &&
+            failures_.emplace(address_, response->message).second) {
+            prefer("");
+            return now;
+        }
         probe_ = Probe::answered;
         --reply_.attempts;
         return now;

@@ -116,6 +116,10 @@ void Core::maybe_end_repair() {
         repair_target_ != 0 && log_.last_term() == loss_term_ && log_.last() >= repair_target_;
     if (!reached && log_.last_term() <= loss_term_) return;
     ++counters_.repairs;
+    accept_loss();
+}
+
+void Core::accept_loss() noexcept {
     loss_term_ = 0;
     repair_target_ = 0;
     lost_floor_ = {};

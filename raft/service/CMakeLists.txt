@@ -22,7 +22,7 @@ promtact_library(raft_service UNIT raft/service SOURCES
   disk/empty_directory.cpp disk/host.cpp disk/loss_record.cpp
   replica/admission.cpp replica/log_watch.cpp replica/lost_log.cpp
   disk/plain_files.cpp disk/store_files.cpp disk/witness_file.cpp replica/rollback.cpp replica/witness.cpp
-  disk/lineage.cpp replica/fork_watch.cpp net/embedded_server.cpp
+  disk/copy_on_write.cpp disk/location_file.cpp disk/lineage.cpp replica/fork_watch.cpp net/embedded_server.cpp
   disk/reply_file.cpp replica/replies.cpp replica/reply_watch.cpp
   machine/application_machine.cpp machine/hosted_machine.cpp machine/key_value_machine.cpp machine/worker.cpp
   DEPENDS promtact::raft_wire
@@ -62,12 +62,12 @@ promtact_test(raft_service WAITS TIMEOUT 180 FILES
   tests/client_ring_test.cpp tests/network_test.cpp tests/tls_test.cpp tests/rollback_test.cpp
   tests/bad_input_test.cpp tests/peers_test.cpp tests/requests_test.cpp tests/storage_test.cpp
   tests/recovery_test.cpp tests/lost_files_test.cpp tests/clones_test.cpp tests/snapshot_errors_test.cpp
-  tests/state_machine_test.cpp tests/replies_test.cpp
+  tests/copies_test.cpp tests/state_machine_test.cpp tests/replies_test.cpp
   DEPENDS promtact::raft_service promtact::client promtact::raft_store)
 promtact_test(raft_service KIND kernel TIMEOUT 180 FILES tests/names_kernel_test.cpp
   DEPENDS promtact::raft_service promtact::client)
 if(PROMTACT_TESTS)
-  foreach(commit IN ITEMS bc9aa67 c11fda1d 13a2e7e4 be205ec9 bc3a1aec e1ec4944 5272fad3 43cff496)
+  foreach(commit IN ITEMS bc9aa67 c11fda1d 13a2e7e4 be205ec9 bc3a1aec e1ec4944 5272fad3 43cff496 01f4f680)
     file(ARCHIVE_EXTRACT INPUT "${CMAKE_CURRENT_SOURCE_DIR}/testdata/${commit}.tar.gz"
          DESTINATION "${CMAKE_CURRENT_BINARY_DIR}/${commit}")
   endforeach()

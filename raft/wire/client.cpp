@@ -10,10 +10,11 @@
 namespace promtact::wire {
 namespace {
 
-constexpr std::array<std::string_view, 18> op_names{
+constexpr std::array<std::string_view, 19> op_names{
     "unknown",       "put",          "delete",        "get",        "status",     "cas",
     "range",         "open_session", "close_session", "keep_alive", "member_add", "member_promote",
-    "member_remove", "transfer",     "backup",        "command",    "query",      "barrier"};
+    "member_remove", "transfer",     "backup",        "command",    "query",      "barrier",
+    "accept_loss"};
 constexpr std::array<std::string_view, 16> status_names{
     "ok",      "mismatch",        "not_leader",    "no_leader",      "overloaded",    "unavailable",
     "timeout", "leadership_lost", "invalid",       "too_large",      "wrong_cluster", "unsupported",
@@ -51,6 +52,7 @@ void request_body(auto& io, auto& r) {
     case Op::status:
     case Op::open_session:
     case Op::barrier:
+    case Op::accept_loss:
         return;
     case Op::close_session:
         return io(r.session);

@@ -123,6 +123,7 @@ TEST(WireCodec, ClientMessagesRoundTrip) {
              {.op = Op::command, .session = 2, .number = 4, .first_unanswered = 3, .value = binary},
              {.op = Op::query, .stale = true, .value = binary},
              {.op = Op::barrier},
+             {.op = Op::accept_loss},
              {.op = Op::backup, .offset = 1ULL << 40}}) {
         EXPECT_EQ(*decode_request(payload(framed(request))), request) << to_string(request.op);
     }

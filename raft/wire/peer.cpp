@@ -17,6 +17,7 @@ constexpr std::uint8_t sightings_flag = 4;
 constexpr std::uint8_t standing_flag = 8;
 constexpr std::uint8_t disk_full_flag = 16;
 constexpr std::uint8_t wants_brief_flag = 32;
+constexpr std::uint8_t application_flag = 64;
 
 void hello_fields(auto& io, auto& h) {
     io(h.cluster, h.from, h.origin, h.settings, h.client_address);
@@ -48,8 +49,9 @@ std::size_t end_of_list(std::span<const std::byte> bytes, std::size_t at, std::s
     return bytes.size() < items ? items : items + item_bytes * load_le<std::uint32_t>(bytes, at);
 }
 
-/// Ignores what follows the known fields.
-Result<void> decode_process(std::span<const std::byte> bytes, std::uint8_t flags, Report& report) {
+/// Returns the bytes that follow its fields.
+Result<std::span<const std::byte>>
+decode_process(std::span<const std::byte> bytes, std::uint8_t flags, Report& report) {
     const bool sightings = (flags & sightings_flag) != 0;
     constexpr std::size_t number = sizeof(std::uint64_t);
     std::size_t known = end_of_list(bytes, 4 * number, 1);
@@ -59,11 +61,12 @@ Result<void> decode_process(std::span<const std::byte> bytes, std::uint8_t flags
     if (sightings) sighting_fields(io, report);
     io.require(report.process != 0 && sightings != report.sightings.empty());
     PROMTACT_TRY(io.finish("the report"));
-    if (!sightings || (flags & standing_flag) == 0) return {};
+    if (!sightings || (flags & standing_flag) == 0) return bytes.subspan(known);
     const std::size_t size = 2 + number * (2 + report.terms.size());
     Reader rest(bytes.subspan(known, std::min(bytes.size() - known, size)));
     standing_fields(rest, report.standing.emplace(), report.terms);
-    return rest.finish("the report");
+    PROMTACT_TRY(rest.finish("the report"));
+    return bytes.subspan(known + size);
 }
 
 /// The binding stops compiling when raft::Message gains a field, so none is dropped silently.
@@ -109,11 +112,13 @@ void encode(const Report& report, Bytes& out) {
     const auto flags = static_cast<std::uint8_t>(
         (report.unfit_to_lead ? unfit_to_lead_flag : 0) | (report.process != 0 ? process_flag : 0) |
         (sightings ? sightings_flag : 0) | (sightings && report.standing ? standing_flag : 0) |
-        (report.disk_full ? disk_full_flag : 0) | (report.wants_brief ? wants_brief_flag : 0));
+        (report.disk_full ? disk_full_flag : 0) | (report.wants_brief ? wants_brief_flag : 0) |
+        (report.application.empty() ? 0 : application_flag));
     if (flags != 0) io(flags);
     if (report.process != 0) process_fields(io, report);
     if (sightings) sighting_fields(io, report);
     if (sightings && report.standing) standing_fields(io, *report.standing, report.terms);
+    if (!report.application.empty()) io(report.application);
     end_frame(out, start, FrameKind::ping);
 }
 
@@ -134,8 +139,14 @@ Result<Report> decode_report(std::span<const std::byte> payload) {
     report.unfit_to_lead = (flags & unfit_to_lead_flag) != 0;
     report.disk_full = (flags & disk_full_flag) != 0;
     report.wants_brief = (flags & wants_brief_flag) != 0;
-    if ((flags & process_flag) != 0)
-        PROMTACT_TRY(decode_process(payload.subspan(known + 1), flags, report));
+    std::span<const std::byte> rest = payload.subspan(known + 1);
+    if ((flags & process_flag) != 0) {
+        PROMTACT_TRY_ASSIGN(rest, decode_process(rest, flags, report));
+    }
+    if ((flags & application_flag) == 0) return report;
+    Reader last(rest.first(std::min(rest.size(), end_of_list(rest, 0, 1))));
+    last(report.application);
+    PROMTACT_TRY(last.finish("the report"));
     return report;
 }
 

@@ -95,6 +95,7 @@ Result<void> LocalCluster::populate(const Layout& layout) {
     wire::ClusterFile file = layout.settings;
     file.cluster_id = wire::random_cluster_id();
     if (layout.tls) file.tls = {"tls/ca.pem", "tls/client.pem", "tls/client.key"};
+    if (layout.tls && file.admins.empty()) file.admins = {"promtact client"};
     return extend(std::move(file), layout.nodes, false);
 }
 

@@ -17,6 +17,10 @@ namespace {
 constexpr std::uint32_t super_bytes = super_slots * block_bytes; // also what a list is read into
 constexpr std::uint32_t scan_retries_max = 3;
 
+/// What malloc() gives anyway. A larger alignment leaves small free pieces around each buffer,
+/// which fragment the heap of a simulation that scans a log at every step.
+constexpr std::size_t plain_alignment = alignof(std::max_align_t);
+
 } // namespace
 
 AlignedBytes::AlignedBytes(std::size_t bytes, std::size_t alignment) : bytes_(bytes) {
@@ -29,7 +33,7 @@ AlignedBytes::AlignedBytes(std::size_t bytes, std::size_t alignment) : bytes_(by
 
 LogScan::LogScan(Storage& storage, const ScanOptions& options)
     : storage_(&storage), options_(options),
-      buffer_(super_bytes, std::max<std::size_t>(storage.limits().align_memory, 64)) {
+      buffer_(super_bytes, std::max<std::size_t>(storage.limits().align_memory, plain_alignment)) {
     PROMTACT_ASSERT(options.chunk_bytes >= block_bytes);
     PROMTACT_ASSERT(options.chunk_bytes % block_bytes == 0);
 }
@@ -349,7 +353,7 @@ void LogScan::on_opened(std::int64_t size) {
         buffer_ = AlignedBytes(); // never two at once
         buffer_ = AlignedBytes(
             static_cast<std::size_t>(room),
-            std::max<std::size_t>(storage_->limits().align_memory, 64));
+            std::max<std::size_t>(storage_->limits().align_memory, plain_alignment));
     }
 }
 

@@ -58,6 +58,9 @@ void print(std::string_view text);
 Result<void> print_status(const client::Options& options, bool json);
 /// Prints the membership as the leader sees it, or without a leader as the freshest member does.
 Result<void> print_members(const client::Options& options, bool json);
+/// Sends wire::Op::accept_loss to each address, prints the answers, and returns the exit code.
+/// Errors, after printing: the first refusal, unless another member accepted; not_found
+Result<int> accept_loss(const client::Options& options, bool json);
 
 } // namespace remote
 } // namespace promtact::harness

@@ -52,6 +52,7 @@ constexpr Verb verbs[] = {
     {"member promote", Op::member_promote, "ID", 1, 1, "force", "make a learner a voter"},
     {"member remove", Op::member_remove, "ID", 1, 1, "force", "remove a member"},
     {"transfer", Op::transfer, "[ID]", 0, 1, "", "transfer leadership"},
+    {"accept-loss", Op::accept_loss, "", 0, 0, "", "stop waiting for data that may be lost"},
 };
 
 constexpr std::string_view ctl_footer = R"(
@@ -134,6 +135,7 @@ class Ctl {
                 (verb.name == "status" ? print_status : print_members)(target_.options, json_));
             return 0;
         }
+        if (verb.op == Op::accept_loss) return accept_loss(target_.options, json_);
         request_.op = verb.op;
         PROMTACT_TRY(verb.op >= Op::member_add && !opaque() ? take_member() : take_data());
         return send();

@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <algorithm>
+#include <cerrno>
+#include <cstdlib>
+#include <filesystem>
 #include <functional>
 #include <memory>
 
@@ -98,6 +101,31 @@ Result<OpenedDisk> open_for_backup(const DataDirectory& directory, const std::st
             "damage"};
 }
 
+/// Follows links, and takes only what recovery reads.
+Result<void> copy_for_recovery(const std::string& data_dir, const std::string& copy) {
+    namespace fs = std::filesystem;
+    Host& host = system_host();
+    std::error_code ignored; // recovery reports what is missing
+    const auto copy_file = [&](const fs::path& name) -> Result<void> {
+        if (!fs::is_regular_file(data_dir / name, ignored)) return {};
+        PROMTACT_TRY(host.copy_file(data_dir / name, copy / name));
+        fs::permissions(copy / name, fs::perms::owner_write, fs::perm_options::add, ignored);
+        return {};
+    };
+    PROMTACT_TRY(copy_file("member.json"));
+    PROMTACT_TRY(copy_file("lost-log.json"));
+    PROMTACT_TRY_ASSIGN(const auto names, host.list(data_dir));
+    for (const std::string& name : names) {
+        if (name != "snapshots" && name != "wal" && !name.starts_with("wal.")) continue;
+        if (!fs::is_directory(fs::path(data_dir) / name, ignored)) continue;
+        PROMTACT_TRY(host.reset_directory(fs::path(copy) / name));
+        PROMTACT_TRY_ASSIGN(const auto files, host.list(fs::path(data_dir) / name));
+        for (const std::string& file : files)
+            PROMTACT_TRY(copy_file(fs::path(name) / file));
+    }
+    return {};
+}
+
 } // namespace
 
 BackupEncoder::BackupEncoder(const wire::ClusterId& cluster, raft::Index index, raft::Term term) {
@@ -136,11 +164,23 @@ Result<BackupInfo> verify_backup(const std::string& file) {
 }
 
 Result<BackupInfo> backup_data_directory(const std::string& data_dir, const std::string& file) {
-    return backup_data_directory(data_dir, file, system_host());
+    PROMTACT_TRY_ASSIGN(DataDirectory source, DataDirectory::lock(data_dir));
+    PROMTACT_TRY(source.load_identity());
+    std::string copy = file + ".partial-XXXXXX";
+    if (::mkdtemp(copy.data()) == nullptr) return Error::from_errno(errno, "create " + file);
+    const Result<void> copied = copy_for_recovery(data_dir, copy);
+    auto info = copied ? recover_and_back_up(copy, file, system_host()) : copied.error();
+    std::error_code ignored;
+    std::filesystem::remove_all(copy, ignored);
+    if (info || !copied) return info;
+    Error error = info.error(); // the operator knows only the original
+    if (const std::size_t at = error.context.find(copy); at != std::string::npos)
+        error.context.replace(at, copy.size(), data_dir);
+    return error;
 }
 
 Result<BackupInfo>
-backup_data_directory(const std::string& data_dir, const std::string& file, Host& host) {
+recover_and_back_up(const std::string& data_dir, const std::string& file, Host& host) {
     PROMTACT_TRY_ASSIGN(DataDirectory directory, DataDirectory::lock(data_dir, host));
     PROMTACT_TRY(directory.load_identity());
     PROMTACT_TRY_ASSIGN(const OpenedDisk opened, open_for_backup(directory, data_dir));

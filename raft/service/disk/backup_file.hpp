@@ -36,9 +36,10 @@ struct Backup {
 Result<Backup> read_backup(const std::string& file, const Host& host);
 Result<Backup> parse_backup(std::span<const std::byte> bytes);
 
-// The functions of <promtact/service/backup.hpp> on any host.
+/// What backup_data_directory() does with its copy. Crash recovery changes the directory.
 Result<BackupInfo>
-backup_data_directory(const std::string& data_dir, const std::string& file, Host& host);
+recover_and_back_up(const std::string& data_dir, const std::string& file, Host& host);
+/// The function of <promtact/service/backup.hpp> on any host.
 Result<BackupInfo> restore_backup(const std::string& file, const std::string& data_dir, Host& host);
 
 } // namespace promtact::service

@@ -35,8 +35,10 @@
 #endif
 
 #include "disk/capacity.hpp"
+#include "disk/copy_on_write.hpp"
 #include "disk/disk.hpp"
 #include "disk/empty_directory.hpp"
+#include "disk/location_file.hpp"
 #include "disk/plain_files.hpp"
 #include "disk/thread_storage.hpp"
 
@@ -270,9 +272,17 @@ class SystemHost final : public Host {
         return std::unique_ptr<Storage>(std::move(files));
     }
 
+    [[nodiscard]] bool was_copied(const std::string& directory) const override {
+        return differs_from_location_file(directory);
+    }
+    Result<void> record_location(const std::string& directory) override {
+        return write_location_file(directory);
+    }
+
     Result<std::string_view> open_storage(
         const std::string& directory, IoMode mode, std::span<std::byte> arena, LoopStorage& wal,
         LoopStorage& snapshots) override {
+        turn_off_copy_on_write(directory + "/wal");
         if (mode != IoMode::pwrite) {
             auto ring = open_ring(directory + "/wal", arena);
             if (ring) {

@@ -140,6 +140,12 @@ class Host {
     virtual Result<std::unique_ptr<Storage>>
     open_directory(const std::string& path, bool read_only) = 0;
 
+    /// Whether the files of the data directory are other ones than record_location() last saw.
+    /// False if it has never run there.
+    [[nodiscard]] virtual bool was_copied(const std::string& directory) const = 0;
+    /// Durable: yes
+    virtual Result<void> record_location(const std::string& directory) = 0;
+
     /// Sets `below` of both storages and returns the name of the WAL's backend.
     virtual Result<std::string_view> open_storage(
         const std::string& directory, IoMode mode, std::span<std::byte> arena, LoopStorage& wal,

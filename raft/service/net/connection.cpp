@@ -34,7 +34,7 @@ void probe_idle_connection(int fd) {
 bool is_administration(wire::Op op) {
     using wire::Op;
     return op == Op::member_add || op == Op::member_promote || op == Op::member_remove ||
-           op == Op::transfer || op == Op::backup;
+           op == Op::transfer || op == Op::backup || op == Op::accept_loss;
 }
 
 } // namespace
@@ -164,11 +164,12 @@ Result<std::size_t> Server::consume(const ConnectionRef& c, std::span<const std:
 
 bool Server::refuse_administration(const ConnectionRef& c, const wire::Frame& frame) {
     constexpr std::size_t op_offset = sizeof(wire::Request::id);
-    if (admins_.empty() || frame.version == 1 || frame.payload.size() <= op_offset) return false;
+    if (!c->tls || frame.version == 1 || frame.payload.size() <= op_offset) return false;
     const auto op = static_cast<wire::Op>(frame.payload[op_offset]);
     if (!is_administration(op)) return false;
-    const std::string name = c->tls ? c->tls->remote_name() : "";
-    if (!name.empty() && std::ranges::count(admins_, name) != 0) return false;
+    const std::string& name = c->tls->remote_name();
+    if (c->tls->remote_member() != 0 || (!name.empty() && std::ranges::count(admins_, name) != 0))
+        return false;
     if (++reports_[c->port] <= reports_per_second) {
         log_event(
             LogLevel::warn, "administration refused",
@@ -177,7 +178,9 @@ bool Server::refuse_administration(const ConnectionRef& c, const wire::Frame& fr
     const wire::Response response{
         .id = load_le<std::uint64_t>(frame.payload, 0),
         .status = wire::Status::refused,
-        .message = std::string(to_string(op)) + " needs a certificate named in tls.admins"};
+        .message = std::string(to_string(op)) +
+                   " needs a member's certificate, or one named in tls.admins; add its common name "
+                   "there and send SIGHUP to every member"};
     wire::encode(response, c->output);
     queue(c);
     return true;

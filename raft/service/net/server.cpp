@@ -126,7 +126,7 @@ void Server::reload_admins() {
     const std::string& path = cluster_.origin.path;
     if (path.empty()) return;
     auto file = wire::load_cluster_file(path);
-    // Such a file has no list either, which must not open administration to every client.
+    // Such a file has no list either, which must not lock the admins out.
     if (file && !file->tls) file = bad_option(path + " has no \"tls\" section");
     if (!file) {
         return log_event(
@@ -135,11 +135,6 @@ void Server::reload_admins() {
     }
     if (file->admins == admins_) return;
     admins_ = std::move(file->admins);
-    if (admins_.empty()) {
-        return log_event(
-            LogLevel::warn, "tls.admins was removed; every client may administer",
-            {{"node", options_.id}});
-    }
     log_event(
         LogLevel::info, "tls.admins reloaded",
         {{"node", options_.id}, {"admins", strings::joined(admins_)}});

@@ -12,8 +12,8 @@
 namespace promtact::service {
 namespace {
 
-// In election timeouts. A first start must work while some nodes are not installed yet. A refused
-// connection suggests that; silence may as well be a partition or a paused process.
+// In election timeouts. A founder is awaited without limit, but a joining node may not be installed
+// yet. A refused connection suggests that; silence may as well be a partition or a paused process.
 constexpr std::uint64_t wait_for_absent = 4;
 constexpr std::uint64_t wait_for_silent = 60;
 
@@ -46,14 +46,23 @@ void Founding::tick(const wire::ClusterFile& cluster, const Network& network, bo
     if (!empty || unanswered_.empty()) return reason_.clear();
     const bool silent = std::ranges::any_of(
         unanswered_, [&network](const auto& node) { return network.silent(node.first); });
-    if (waited >= (silent ? wait_for_silent : wait_for_absent) * cluster.election_ticks) {
-        log_event(
-            LogLevel::warn, "founding the cluster without an answer from every node",
-            {{"missing", unanswered_ids()}});
-        return reason_.clear();
-    }
+    const bool founder = std::ranges::any_of(
+        unanswered_, [&cluster](const auto& node) { return !cluster.find(node.first)->join; });
+    if (!founder && waited >= (silent ? wait_for_silent : wait_for_absent) * cluster.election_ticks)
+        return go_on();
     reason_ = "waiting for node " + unanswered_ids() + " before founding the cluster";
+    if (founder) {
+        reason_ += "; if this member had data, stop it and mount its volume. If the cluster is "
+                   "new, `ctl accept-loss` founds it without waiting";
+    }
     if (waited == cluster.election_ticks) log_event(LogLevel::info, reason_);
+}
+
+void Founding::go_on() {
+    log_event(
+        LogLevel::warn, "founding the cluster without an answer from every node",
+        {{"missing", unanswered_ids()}});
+    reason_.clear();
 }
 
 std::string Founding::unanswered_ids() const {

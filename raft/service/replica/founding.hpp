@@ -26,6 +26,8 @@ class Founding {
     void answered(std::uint64_t node) { unanswered_.erase(node); }
     /// Ends the wait once nobody is left to wait for, or a leader has raised our term.
     void tick(const wire::ClusterFile& cluster, const Network& network, bool empty);
+    /// Ends the wait now. Requires: waiting()
+    void go_on();
 
     /// While true, the member must neither campaign nor vote.
     [[nodiscard]] bool waiting() const noexcept { return !reason_.empty(); }

@@ -20,6 +20,8 @@ std::int64_t whole_milliseconds(Health::Time time) {
 constexpr const char* lost_member_advice =
     "; if that data is lost for good, stop the survivors, run `backup create -data-dir` on each, "
     "and `backup restore` the latest";
+constexpr const char* accept_advice =
+    "; if that data is lost for good, `ctl accept-loss` goes on with what is left";
 constexpr const char* quorum_loss_advice =
     "; if that lasts, stop the members, run `backup create -data-dir` on each, and "
     "`backup restore` the latest";
@@ -34,8 +36,9 @@ std::string name_members(const std::vector<raft::NodeId>& ids) {
 
 /// A restore can lose writes, so it is advised only when nothing else explains the wait.
 std::string describe_wait(
-    const raft::Core& core, const Network& network, raft::NodeId ahead,
+    const raft::Core& core, const Network& network, MemberAhead later,
     const std::set<raft::NodeId>& full_disks) {
+    const raft::NodeId ahead = later.id;
     const raft::Configuration& members = core.configuration();
     const auto reachable = [&](raft::NodeId id) {
         return id == core.id() || network.connected(id);
@@ -51,15 +54,17 @@ std::string describe_wait(
     if (quorum && !full.empty())
         return "no leader: the disk is full on " + name_members(full) + "; free some space there";
     // Any follower can lag. If the voter that is ahead cannot be elected, it says why itself.
-    const bool lags = ahead != core.id() && members.is_voter(ahead) && reachable(ahead);
+    const bool lags = later.holds_them && members.is_voter(ahead);
     const auto& awaited = core.awaited_voters();
     const bool damaged = awaited || core.possible_loss() || (ahead != raft::no_node && !lags);
+    const bool acceptable = quorum && (lags || !later.holds_them);
     if (!absent.empty()) {
+        const char* advice = acceptable ? accept_advice : lost_member_advice;
         return "no leader: waiting for " + name_members(absent) +
                (damaged && quorum
-                    ? ", which may hold entries that a damaged or rolled-back log lacks"
+                    ? ", which may hold entries that a damaged, copied or rolled-back log lacks"
                     : "") +
-               (damaged || !quorum ? lost_member_advice : "");
+               (damaged || !quorum ? advice : "");
     }
     if (lags && !damaged)
         return "no leader: waiting for " + name_members({ahead}) + ", which has later entries";
@@ -72,37 +77,30 @@ std::string describe_wait(
         why = "logs are damaged; every voter is connected, but there is no vote from " +
               name_members(*awaited);
     }
-    return "no leader: " + why + quorum_loss_advice;
+    return "no leader: " + why + (acceptable ? accept_advice : quorum_loss_advice);
 }
 
 } // namespace
 
-Result<void> Health::check_start(const raft::Core& core, const raft::HardState& hard, bool strict) {
-    if (!core.possible_loss()) return {};
+void Health::report_start(const raft::Core& core, const raft::HardState& hard, bool copied) {
+    if (!core.possible_loss()) return;
     const raft::LogPosition end{core.log().last_term(), core.log().last()};
-    if (end >= hard.reached) {
-        log_event(
-            LogLevel::warn,
-            strict ? "the end of the log may be missing after an unclean shutdown; waiting for a "
-                     "leader to check it"
-                   : "the end of the log was damaged; waiting for a leader to repair it");
-        return {};
-    }
     const bool alone = core.configuration().voters == std::vector{core.id()} &&
                        hard.floor.index <= core.configuration_index();
-    if (alone && strict) {
-        return Error{
-            Errc::corrupt, 0,
-            "the log was synced up to index " + std::to_string(hard.reached.index) +
-                " but ends at " + std::to_string(end.index) +
-                R"(, and there is no other voter; turn "strictRecovery" off to accept the loss)"};
+    if (end < hard.reached) {
+        return log_event(
+            alone ? LogLevel::error : LogLevel::warn,
+            alone
+                ? "the log was damaged and there is no other voter: synced entries are lost"
+                : "the log was damaged and lacks synced entries; waiting for a leader to repair it",
+            {{"last_index", end.index}, {"synced_index", hard.reached.index}});
     }
     log_event(
-        alone ? LogLevel::error : LogLevel::warn,
-        alone ? "the log was damaged and there is no other voter: synced entries are lost"
-              : "the log was damaged and lacks synced entries; waiting for a leader to repair it",
-        {{"last_index", end.index}, {"synced_index", hard.reached.index}});
-    return {};
+        LogLevel::warn, std::string(
+                            copied ? "the data directory is a copy, so it may be behind"
+                                   : "the end of the log may be missing or damaged") +
+                            (alone ? "; there is no other voter to check it"
+                                   : "; waiting for a leader to check it"));
 }
 
 void Health::on_progress(const raft::Core& core, Time now) {
@@ -161,7 +159,7 @@ bool Health::should_transfer(std::string_view fault, Time now) {
 
 void Health::on_tick(
     const raft::Core& core, const Network& network, std::optional<Time> write_began,
-    raft::NodeId ahead, Time now) {
+    MemberAhead ahead, Time now) {
     watch_disk(write_began, now);
     watch_commits(core, now);
     watch_election(core, network, ahead, now);
@@ -223,7 +221,7 @@ void Health::watch_commits(const raft::Core& core, Time now) {
 }
 
 void Health::watch_election(
-    const raft::Core& core, const Network& network, raft::NodeId ahead, Time now) {
+    const raft::Core& core, const Network& network, MemberAhead ahead, Time now) {
     if (core.leader() != raft::no_node || core.dismissed()) {
         leaderless_since_.reset();
         no_leader_ = "no leader";

@@ -19,6 +19,12 @@
 
 namespace promtact::service {
 
+/// A member that has committed entries beyond our log.
+struct MemberAhead {
+    raft::NodeId id = raft::no_node;
+    bool holds_them = false; // it is connected, and its own report has them
+};
+
 /// Used by the replica's thread. It reads no clock, and writes only log lines and member.json.
 class Health {
   public:
@@ -26,18 +32,15 @@ class Health {
 
     explicit Health(Time election_timeout) : election_timeout_(election_timeout) {}
 
-    /// Reports what recovery found. Errors: corrupt (strict, and the only voter lost synced
-    /// entries)
-    static Result<void>
-    check_start(const raft::Core& core, const raft::HardState& hard, bool strict);
+    /// Logs what recovery found.
+    static void report_start(const raft::Core& core, const raft::HardState& hard, bool copied);
 
     /// Call it whenever the commit index or the durable index may have moved.
     void on_progress(const raft::Core& core, Time now);
-    /// `write_began` is when the oldest batch that is not durable yet was begun. `ahead`, unless
-    /// it is 0, is a member that has committed entries beyond our log.
+    /// `write_began` is when the oldest batch that is not durable yet was begun.
     void on_tick(
         const raft::Core& core, const Network& network, std::optional<Time> write_began,
-        raft::NodeId ahead, Time now);
+        MemberAhead ahead, Time now);
     /// Records whether the disk of a member, which may be this one, is full.
     void note_disk(raft::NodeId member, bool full);
     /// Checks member.json every 4 election timeouts.
@@ -69,7 +72,7 @@ class Health {
     void watch_disk(std::optional<Time> write_began, Time now);
     void watch_commits(const raft::Core& core, Time now);
     void
-    watch_election(const raft::Core& core, const Network& network, raft::NodeId ahead, Time now);
+    watch_election(const raft::Core& core, const Network& network, MemberAhead ahead, Time now);
 
     Time election_timeout_;
     std::optional<Probe> probe_{};

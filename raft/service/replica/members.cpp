@@ -289,7 +289,16 @@ bool Replica::may_promote(const Caller& caller, const wire::Request& request) {
     const std::uint64_t used = state_.machine->used_bytes();
     // The core only checks the lag, which is small on a short log even if nothing runs there.
     const raft::Progress* learner = core_.progress(id);
-    if (quota != 0 && used > quota) {
+    const auto heard = forks_.peers().find(id);
+    const wire::Standing standing = heard == forks_.peers().end()
+                                        ? wire::Standing{}
+                                        : heard->second.standing.value_or(wire::Standing{});
+    if (standing.diverged || forks_.forked(id)) {
+        reject(
+            caller, Status::refused,
+            member_name(id) + " has diverged, so it would raise the quorum without adding a vote; "
+                              "`ctl status` says how to repair it");
+    } else if (quota != 0 && used > quota) {
         reject(
             caller, Status::refused,
             member_name(id) + " has a quota of " + std::to_string(quota) + " bytes, but " +
@@ -301,7 +310,8 @@ bool Replica::may_promote(const Caller& caller, const wire::Request& request) {
             caller, Status::unavailable,
             "writes in flight may use up the quota of " + member_name(id));
     } else if (
-        !request.force && (!network_.connected(id) || learner == nullptr || learner->match == 0)) {
+        !request.force && (!network_.connected(id) || learner == nullptr || learner->match == 0 ||
+                           (replies_ && !standing.ready))) { // its replies are not compared yet
         reject(caller, Status::unavailable, "the learner is down or has not caught up");
     } else {
         return true;

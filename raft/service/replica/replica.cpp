@@ -21,8 +21,13 @@ Node::open(const ServerOptions& options, Network& network, Host& host) {
         DataDirectory directory,
         DataDirectory::create(options.cluster.find(options.id)->data_dir, host));
     PROMTACT_TRY(directory.adopt(options));
+    const bool copied = host.was_copied(directory.path()); // before a repair replaces files
     PROMTACT_TRY_ASSIGN(OpenedDisk opened, open_or_rebuild(directory, options));
     auto& [disk, recovered] = opened;
+    if (copied && recovered.hard.term > 0) {
+        recovered.hard.possible_loss = true;
+        recovered.hard.loss_bounded = false;
+    }
     ReplyRecord replies;
     if (options.machine.make) {
         PROMTACT_TRY_ASSIGN(replies, load_replies(directory, recovered));
@@ -47,7 +52,7 @@ Node::open(const ServerOptions& options, Network& network, Host& host) {
     PROMTACT_TRY_ASSIGN(raft::Core core, raft::Core::open(tuning, recovered));
     auto replica = std::make_unique<Replica>(
         options, network, std::move(directory), std::move(disk), std::move(core));
-    PROMTACT_TRY(replica->start(recovered, std::move(replies)));
+    PROMTACT_TRY(replica->start(recovered, std::move(replies), copied));
     return std::unique_ptr<Node>(std::move(replica));
 }
 
@@ -58,7 +63,7 @@ Replica::Replica(
       directory_(std::move(directory)), disk_(std::move(disk)), core_(std::move(core)),
       snapshots_(options, host_, network_, *disk_, core_, state_) {}
 
-Result<void> Replica::start(const raft::Recovered& recovered, ReplyRecord replies) {
+Result<void> Replica::start(const raft::Recovered& recovered, ReplyRecord replies, bool copied) {
     for (const auto& damaged : store().snapshots().skipped()) {
         log_event(
             LogLevel::warn, "skipped a damaged snapshot; check the disk",
@@ -75,7 +80,9 @@ Result<void> Replica::start(const raft::Recovered& recovered, ReplyRecord replie
     known_loss_ = std::max(synced_, recovered.hard.floor);
     addresses_ = state_.addresses;
     PROMTACT_TRY(note_addresses(recovered.entries));
-    PROMTACT_TRY(Health::check_start(core_, recovered.hard, cluster_.strict_recovery));
+    may_be_older_copy_ = copied && core_.term() > 0;
+    Health::report_start(core_, recovered.hard, copied);
+    watch_location();
     restore_witness(recovered);
     if (options_.machine.make) PROMTACT_TRY(check_replay(std::move(replies)));
     const wire::Member self = address_of(options_.id);
@@ -90,8 +97,7 @@ Result<void> Replica::start(const raft::Recovered& recovered, ReplyRecord replie
          {"storage", disk_->backend()},
          {"term", core_.term()},
          {"last_index", core_.log().last()}});
-    if (!founding_.waiting() && core_.configuration().voters == std::vector{self.id})
-        core_.campaign();
+    if (!founding_.waiting() && is_sole_voter() && !sole_voter_must_wait()) core_.campaign();
     return {};
 }
 
@@ -108,7 +114,7 @@ Result<void> Replica::on_message(std::uint64_t member, const wire::Frame& frame)
     if (asks_for_vote && founding_.waiting()) return {};
     if (abstains_from(message)) return {};
     const bool backs_us = message.type == raft::MessageType::pre_vote_reply && !message.reject;
-    if (backs_us && member_ahead() != raft::no_node) return {};
+    if (backs_us && member_ahead().id != raft::no_node) return {};
     if (message.chunk) {
         snapshots_.receive_chunk(std::move(message));
     } else {
@@ -132,12 +138,12 @@ void Replica::on_partial_message(std::uint64_t member) {
 void Replica::on_tick() {
     watch_files();
     update_witness(false);
+    watch_location();
     admission_.tick();
     if (founding_.waiting()) {
         founding_.tick(cluster_, network_, core_.term() == 0);
-        if (!founding_.waiting() && core_.configuration().voters == std::vector{options_.id})
-            core_.campaign();
-    } else {
+        if (!founding_.waiting() && is_sole_voter()) core_.campaign();
+    } else if (!sole_voter_must_wait()) {
         core_.tick();
     }
     compare_digests();
@@ -299,7 +305,13 @@ void Replica::send(const raft::Message& message) {
 
     wire::Bytes* out = network_.peer_buffer(message.to, urgent);
     if (out == nullptr) return core_.unreachable(message.to);
-    wire::encode(message, *out);
+    const bool vote = message.type == raft::MessageType::pre_vote_reply ||
+                      message.type == raft::MessageType::vote_reply;
+    if (!vote || !may_be_older_copy_) return wire::encode(message, *out);
+    // The original may have acknowledged entries of any later term, so the vote is always weak.
+    raft::Message weak = message;
+    weak.hint_term = message.term;
+    wire::encode(weak, *out);
 }
 
 void Replica::observe_leader() {
@@ -365,6 +377,7 @@ Result<void> Replica::close() {
         replies_->save(!outvoted_.empty());
     }
     update_witness(true);
+    if (!may_be_older_copy_) record_location(); // so that a copy of the running member differs
     send_reports();
     network_.flush();
     disk_->wal_files().screen = nullptr; // nothing would end a hold

@@ -51,7 +51,7 @@ class Replica final : public Node {
     Replica(
         const ServerOptions& options, Network& network, DataDirectory directory,
         std::unique_ptr<Disk> disk, raft::Core core);
-    Result<void> start(const raft::Recovered& recovered, ReplyRecord replies);
+    Result<void> start(const raft::Recovered& recovered, ReplyRecord replies, bool copied);
 
     void on_request(ConnectionId client, const wire::Frame& frame) override;
     Result<std::uint64_t> on_hello(const wire::Frame& frame, std::uint64_t expected) override;
@@ -93,6 +93,10 @@ class Replica final : public Node {
     [[nodiscard]] Time now() const { return host_.now(); }
     [[nodiscard]] raft_store::WalStore& store() const { return disk_->store(); }
     [[nodiscard]] bool leads() const { return core_.role() == raft::Role::leader; }
+    [[nodiscard]] bool is_sole_voter() const {
+        const auto& voters = core_.configuration().voters;
+        return voters.size() == 1 && voters.front() == options_.id;
+    }
     [[nodiscard]] Time election_timeout() const { return cluster_.tick * cluster_.election_ticks; }
 
     /// A worker is copying the application's state, so entries and reads must wait.
@@ -124,11 +128,15 @@ class Replica final : public Node {
     void hear_witness(raft::NodeId peer, const wire::Report& report);
     void notice_rollback(raft::NodeId witness, const wire::Report& report);
     void update_witness(bool closing);
-    /// One that has committed entries beyond our log, or 0. Then we must not be elected, even by
-    /// the voters of an outdated configuration. Without a rollback we could not win anyway.
-    [[nodiscard]] raft::NodeId member_ahead() const;
+    /// If there is one, we must not be elected, even by the voters of an outdated configuration.
+    /// Without a rollback we could not win anyway.
+    [[nodiscard]] MemberAhead member_ahead() const;
+    [[nodiscard]] bool sole_voter_must_wait() const;
+    void accept_loss(const Caller& caller);
+    void watch_location();
+    void record_location();
     /// Such a leader neither serves nor replicates, and so loses its quorum.
-    [[nodiscard]] bool overtaken() const { return leads() && member_ahead() != raft::no_node; }
+    [[nodiscard]] bool overtaken() const { return leads() && member_ahead().id != raft::no_node; }
 
     // replies.cpp
     [[nodiscard]] ReplyMark present_mark() const;
@@ -157,6 +165,8 @@ class Replica final : public Node {
     void track(const Caller& caller, const raft::ProposeResult& result);
     void answer_write(const raft::Entry& entry, kv::Answer answer);
     void request_read_index();
+    /// A follower's reads then wait for longer than the leader would take.
+    [[nodiscard]] bool falls_behind() const;
     void settle_reads(std::uint64_t batch, Status status);
     [[nodiscard]] bool may_answer_reads() const {
         return reads_.has_confirmed() && !state_is_lent() && withheld_bytes_ < write_bytes_max;
@@ -230,6 +240,9 @@ class Replica final : public Node {
 
     raft::LogPosition synced_{};     // how far a damaged log had reached; from recovery
     raft::LogPosition known_loss_{}; // the same, or the floor if that is later
+    std::optional<raft::LogPosition> given_up_{}; // by accept_loss(), up to here
+    bool may_be_older_copy_ = false;
+    bool location_due_ = true; // this process has yet to record it
     ForkWatch forks_{core_, state_};
     Witness witness_{core_, process_};
     WitnessFile witness_file_{directory_};
@@ -250,11 +263,12 @@ class Replica final : public Node {
     std::uint64_t ticks_ = 0;
     std::uint64_t activity_ = 0; // changes whenever the log does
     Time trim_at_{};
-    std::optional<Time> quorum_seen_{}; // when a ReadIndex last succeeded
+    std::optional<Time> quorum_seen_{}; // when the last ReadIndex round that succeeded began
 
     std::size_t in_flight_ = 0; // requests without an answer; bounds all queues below
     WriteQueue writes_{};
     ReadQueue reads_{};
+    std::map<std::uint64_t, Time> rounds_begun_{}; // the ReadIndex rounds in flight
     std::size_t answered_bytes_ = 0; // large values returned by the writes of this turn
     std::deque<Withheld> withheld_{};
     std::size_t withheld_bytes_ = 0;

@@ -196,6 +196,7 @@ void Replica::dispatch(const Caller& caller, wire::Request& request) {
     }
     if (diverged() || forks_.verdict() != ForkWatch::Verdict::clear)
         return reject(caller, Status::no_leader, why_state_is_suspect());
+    if (op == Op::accept_loss) return accept_loss(caller);
     if (op == Op::transfer) return transfer(caller, request.member);
     if (op == Op::member_add || op == Op::member_promote || op == Op::member_remove)
         return change_members(caller, request);
@@ -205,14 +206,15 @@ void Replica::dispatch(const Caller& caller, wire::Request& request) {
     if (operation_of(op)) return write(caller, request);
     if (op == Op::get && request.key.empty())
         return reject(caller, Status::invalid, "the key is empty");
-    if (op == Op::backup && request.stale && lacks_synced_entries()) {
+    if (request.stale && lacks_synced_entries()) {
         return reject(
             caller, Status::no_leader, // sends the client to another member
-            "this member's log was damaged and lacks synced entries; back up another member, or "
-            "stop this one and use -data-dir");
+            "this member's log was damaged and lacks synced entries; ask another member, or "
+            "stop this one and run `backup create -data-dir`");
     }
     if (abstains() && !leads() && !request.stale) // it would wait for entries that are dropped
         return reject(caller, Status::no_leader, log_watch_.reason());
+    if (!request.stale && op != Op::backup && falls_behind()) return redirect(caller);
     const bool stale = request.stale;
     std::string& key = op == Op::query ? request.value : request.key;
     reads_.add({caller, {std::move(key), std::move(request.end), request.limit}}, stale);
@@ -349,16 +351,25 @@ void Replica::answer_write(const raft::Entry& entry, kv::Answer answer) {
 
 void Replica::request_read_index() {
     const std::uint64_t batch = reads_.begin_round();
+    rounds_begun_[batch] = now();
     const raft::ReadStatus asked = core_.read_index(batch);
     if (asked == raft::ReadStatus::accepted) return;
     settle_reads(
         batch, asked == raft::ReadStatus::overloaded ? Status::overloaded : Status::no_leader);
 }
 
+bool Replica::falls_behind() const {
+    return !leads() && core_.leader() != raft::no_node && !rounds_begun_.empty() &&
+           now() - rounds_begun_.begin()->second > 3 * election_timeout();
+}
+
+/// A member that applies slowly completes every round, but late, so its beginning is what counts.
 void Replica::settle_reads(std::uint64_t batch, Status status) {
-    if (status != Status::ok)
-        return reject(reads_.fail(batch), status, "no quorum confirmed the read");
-    quorum_seen_ = now();
+    const auto round = rounds_begun_.extract(batch);
+    const char* why = core_.leader() == raft::no_node ? "" : "no quorum confirmed the read";
+    if (status != Status::ok) return reject(reads_.fail(batch), status, why);
+    rounds_begun_.erase(rounds_begun_.begin(), rounds_begun_.lower_bound(batch));
+    if (round) quorum_seen_ = round.mapped();
     reads_.confirm(batch);
 }
 

@@ -2,10 +2,12 @@
 // Copyright the Promtact authors
 //
 // What a member does about rollbacks: it keeps its Witness on disk, and acts on what that and its
-// ForkWatch find.
+// ForkWatch find. It waits for entries that it may have lost, until an operator gives them up.
 #include <algorithm>
 
+#include <promtact/base/error_text.hpp>
 #include <promtact/base/log.hpp>
+#include <promtact/raft/quorum.hpp>
 #include <promtact/store/note.hpp>
 
 #include "replica/replica.hpp"
@@ -37,7 +39,7 @@ void Replica::hear_witness(raft::NodeId peer, const wire::Report& report) {
 void Replica::notice_rollback(raft::NodeId witness, const wire::Report& report) {
     const std::optional<wire::Sighting> proof = witness_.proof_of_rollback(report, known_loss_);
     if (!proof || diverged()) return;
-    if (core_.configuration().voters == std::vector{options_.id}) return; // nobody could repair it
+    if (given_up_ && proof->committed <= *given_up_ && proof->term <= core_.term()) return;
     const raft::Term highest = std::ranges::max(report.sightings, {}, &wire::Sighting::term).term;
     // The core would wait for the position for ever, even if nobody has it. See member_ahead().
     if (proof->committed.term > highest || !core_.rolled_back(highest, {})) return;
@@ -55,25 +57,80 @@ void Replica::notice_rollback(raft::NodeId witness, const wire::Report& report) 
          {"last_index", core_.log().last()}});
 }
 
-/// A member counts with what it reports, and until then with what it was last seen to hold.
-/// With "strictRecovery", entries count even if their holder has lost them since.
-raft::NodeId Replica::member_ahead() const {
+/// Entries count even if their holder has lost them since, unless the operator has given them up.
+MemberAhead Replica::member_ahead() const {
     const raft::LogPosition end{core_.log().last_term(), core_.log().last()};
+    MemberAhead found;
     for (const auto& [id, reached] : witness_.reached()) {
-        if (reached <= end) continue;
         // Only a stale WITNESS has seen an unknown member, or a removed one beyond our log.
-        const bool removed = addresses_.contains(id) && !core_.configuration().contains(id);
-        const auto heard = forks_.peers().find(id);
-        if (!directory_.identity().instances.contains(id)) continue;
-        if (heard == forks_.peers().end()) {
-            if (id == options_.id ? cluster_.strict_recovery : !removed) return id;
+        if (reached <= end || !directory_.identity().instances.contains(id)) continue;
+        if (const auto heard = forks_.peers().find(id); heard != forks_.peers().end()) {
+            const ForkWatch::Peer& peer = heard->second;
+            if (peer.forked || (peer.standing && peer.standing->diverged)) continue;
+            if (peer.committed > end && network_.connected(id)) return {id, true};
+        } else if (
+            id != options_.id && addresses_.contains(id) && !core_.configuration().contains(id)) {
             continue;
         }
-        const ForkWatch::Peer& peer = heard->second;
-        if (peer.forked || (peer.standing && peer.standing->diverged)) continue;
-        if (peer.committed > end || cluster_.strict_recovery) return id;
+        const bool absent = id != options_.id && !network_.connected(id); // it may still have them
+        if (reached > given_up_ && (found.id == raft::no_node || absent)) found.id = id;
     }
-    return raft::no_node;
+    return found;
+}
+
+/// It needs no vote, so nothing else would keep it from leading with what is left.
+bool Replica::sole_voter_must_wait() const {
+    return core_.leader() == raft::no_node && is_sole_voter() &&
+           (lacks_synced_entries() || member_ahead().id != raft::no_node);
+}
+
+/// Nothing is stored: the next leader's entries come after every position that was given up.
+void Replica::accept_loss(const Caller& caller) {
+    if (founding_.waiting()) {
+        founding_.go_on();
+        return respond(
+            caller, {.found = true, .message = "no longer waits for the other founders"});
+    }
+    const bool waits =
+        core_.possible_loss() || may_be_older_copy_ || member_ahead().id != raft::no_node;
+    if (!waits || (core_.leader() != raft::no_node && !overtaken()))
+        return respond(caller, {.message = "has no loss to accept"});
+    const auto reachable = [this](raft::NodeId id) {
+        return id == options_.id || network_.connected(id);
+    };
+    const raft::Configuration& members = core_.configuration();
+    if (!members.voters.empty() && !raft::has_quorum(members, reachable)) {
+        return reject(
+            caller, Status::refused,
+            "this member reaches no majority; start more voters, or stop the survivors, run "
+            "`backup create -data-dir` on each, and `backup restore` the latest");
+    }
+    given_up_ = synced_;
+    for (const auto& [id, reached] : witness_.reached())
+        given_up_ = std::max(*given_up_, reached);
+    core_.accept_loss();
+    may_be_older_copy_ = false;
+    const std::string last = std::to_string(core_.log().last());
+    log_event(
+        LogLevel::warn, "an operator has accepted the loss of later entries",
+        {{"node", options_.id}, {"last_index", last}});
+    respond(caller, {.found = true, .message = "goes on with its entries up to index " + last});
+}
+
+/// A read that has gone through a leader shows that a copy has caught up.
+void Replica::watch_location() {
+    if (may_be_older_copy_ && quorum_seen_ && !core_.possible_loss()) may_be_older_copy_ = false;
+    if (location_due_ && !may_be_older_copy_) record_location();
+}
+
+void Replica::record_location() {
+    if (log_watch_.lost()) return;
+    location_due_ = false;
+    if (const Result<void> recorded = host_.record_location(directory_.path()); !recorded) {
+        log_event(
+            LogLevel::warn, "cannot record the location of the data directory",
+            {{"reason", describe(recorded.error())}});
+    }
 }
 
 /// Call it after a check of the log's files. No write and no message waits for the file.

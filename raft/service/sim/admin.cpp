@@ -316,8 +316,9 @@ sim::Tried Admin::wipe(Machine& machine) {
     const std::uint64_t member = member_on(machine);
     if (!machine.unit || founding_ || (member != 0 && !may_harm(machine)))
         return sim::Tried::not_now;
-    // Without "founded", a majority of wiped founders may start a second cluster.
-    if (world_.varied && !world_.close_founding && wipes_++ > 0) return sim::Tried::refused;
+    // Without "founded", nothing tells a wipe of every founder from a first start.
+    if (world_.varied && !world_.close_founding && ++wipes_ >= world_.founders)
+        return sim::Tried::refused;
     tend_leftover(false);
     machine.kill(draws_.between(0, election_steps));
     machine.host().wipe();
@@ -353,8 +354,7 @@ bool Admin::salvage() {
         machine.drive().outage = {};
         const Result<void> removed = machine.host().remove_file(backup_path);
         PROMTACT_ASSERT(removed.has_value());
-        const auto info =
-            service::backup_data_directory(data_directory, backup_path, machine.host());
+        const auto info = service::recover_and_back_up(data_directory, backup_path, machine.host());
         const Drive::Harm harm = std::exchange(machine.drive().harm, {});
         const bool full = harm.failed || harm.snapshot_failed;
         if (!info && !full)

@@ -87,6 +87,7 @@ class Admin {
         std::uint64_t member = 0;
         std::uint64_t last_index = 0;
         std::map<std::string, std::string> files{};
+        bool by_copying = false; // its files are put back, rather than the whole machine
     };
     sim::Tried take_checkpoints(Machine& machine, std::uint64_t end);
     [[nodiscard]] bool may_roll_back(const Checkpoint& checkpoint) const;

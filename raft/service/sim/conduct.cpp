@@ -42,7 +42,9 @@ void Conduct::on_tick(const service::Network& network) {
     if (alone && waited < 4 && file.tick * (waited + 1) <= std::chrono::milliseconds(400)) return;
     const bool silent =
         std::ranges::any_of(unanswered_, [&](std::uint64_t id) { return network.silent(id); });
-    waiting_ = !unanswered_.empty() && waited < (silent ? 60 : 4) * election_ticks;
+    const bool founder = std::ranges::any_of(
+        unanswered_, [&file](std::uint64_t id) { return !file.find(id)->join; });
+    waiting_ = founder || (!unanswered_.empty() && waited < (silent ? 60 : 4) * election_ticks);
 }
 
 void Conduct::on_message(const wire::Frame& frame) {

@@ -40,7 +40,7 @@ void vary(World& world) {
     world.terse_files = draws.one_in(4);
     world.wildcard = draws.one_in(4);
     world.strict = draws.one_in(12);
-    // One wiped founder of 3 is no majority, so it must be found out even without "founded".
+    // While one founder keeps its data, the wiped ones must be found out even without "founded".
     if (world.founders >= 3 && draws.one_in(3)) world.close_founding = false;
     world.log_volume = draws.one_in(3);
 }

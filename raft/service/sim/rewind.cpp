@@ -30,6 +30,7 @@ void Rewind::step() {
     }
     for (Machine& machine : machines_)
         use(machine);
+    if (phase_ == Phase::observe && world_.now() % election_steps == 0) accept_named_loss();
     if (world_.now() < until_) return;
     if (phase_ == Phase::apart) {
         for (Machine& machine : machines_)
@@ -118,6 +119,21 @@ bool Rewind::linked(Machine& from, const Machine& to) const {
     return std::ranges::count(reached, &to) != 0;
 }
 
+/// Like `ctl accept-loss`, it goes to every member as soon as one names that command.
+void Rewind::accept_named_loss() {
+    const auto names_it = [](const Machine& one) {
+        return one.status() != nullptr &&
+               one.status()->problem.find("`ctl accept-loss`") != std::string::npos;
+    };
+    if (std::ranges::none_of(machines_, names_it)) return;
+    wire::Bytes request;
+    wire::encode(wire::Request{.op = wire::Op::accept_loss}, request);
+    for (Machine& machine : machines_) {
+        machine.enter();
+        if (machine.process() != nullptr) machine.process()->ask(request);
+    }
+}
+
 void Rewind::end_round() {
     check_members();
     const bool serves = latest_.server != nullptr;
@@ -140,7 +156,7 @@ void Rewind::check_members() {
 }
 
 void Rewind::check_advice() {
-    if (archive_.promise() == Archive::Promise::service && !world_.strict)
+    if (archive_.promise() == Archive::Promise::service)
         return world_.violate("connected voters with intact logs serve", "no write succeeds");
     const Machine* silent = nullptr; // a server that refuses its files says why when it exits
     for (const Machine& machine : machines_) {
@@ -160,7 +176,7 @@ void Rewind::follow_advice() {
         machine.enter();
         SimHost& host = machine.host();
         host.files().erase(backup_path);
-        const auto info = service::backup_data_directory(data_directory, backup_path, host);
+        const auto info = service::recover_and_back_up(data_directory, backup_path, host);
         const Result<std::string> digest =
             info ? restore_elsewhere(world_, *host.read_file(backup_path)) : info.error();
         if (!digest || *digest != info->digest) {

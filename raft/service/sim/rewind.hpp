@@ -52,6 +52,7 @@ class Rewind {
     void use(Machine& machine);
     void on_acknowledged(const Acknowledgement& before, const Acknowledgement& write);
     [[nodiscard]] bool linked(Machine& from, const Machine& to) const;
+    void accept_named_loss();
     void check_members();
     void check_advice();
     void follow_advice();

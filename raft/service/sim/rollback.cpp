@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// Machines that are restored from a checkpoint of their whole disk, as from a VM snapshot.
+// Machines that are restored from a checkpoint of their whole disk, as from a VM snapshot, or
+// whose files are put back from a copy.
 #include <algorithm>
 #include <utility>
 
@@ -38,7 +39,7 @@ sim::Tried Admin::take_checkpoints(Machine& machine, std::uint64_t end) {
         one->condition.copied = true;
         const std::uint64_t last =
             std::max(one->process()->node().status().last_index, DurableLog(*one).end().index);
-        checkpoints.push_back({one, member_on(*one), last, one->host().files()});
+        checkpoints.push_back({one, member_on(*one), last, one->host().files(), draws_.one_in(2)});
         if (draws_.one_in(3)) one->terminate();
     }
     std::size_t lagging = 0;
@@ -51,14 +52,14 @@ sim::Tried Admin::take_checkpoints(Machine& machine, std::uint64_t end) {
     return checkpoints.empty() ? sim::Tried::refused : sim::Tried::taken;
 }
 
-/// A rollback that no peer has evidence of can lose writes, as docs/service/operations.md says.
+/// A restored machine can lose writes unless a peer has evidence; see docs/service/operations.md.
 bool Admin::may_roll_back(const Checkpoint& checkpoint) const {
     if (member_on(*checkpoint.machine) != checkpoint.member || !may_harm(*checkpoint.machine))
         return false;
-    return std::ranges::all_of(members_, [&](const auto& other) {
-        return other.first == checkpoint.member ||
-               witnessed_index(at(other.second), checkpoint.member) > checkpoint.last_index;
-    });
+    return checkpoint.by_copying || std::ranges::all_of(members_, [&](const auto& other) {
+               return other.first == checkpoint.member ||
+                      witnessed_index(at(other.second), checkpoint.member) > checkpoint.last_index;
+           });
 }
 
 void Admin::roll_back(std::vector<Checkpoint> checkpoints, std::uint64_t end) {
@@ -76,6 +77,7 @@ void Admin::roll_back(std::vector<Checkpoint> checkpoints, std::uint64_t end) {
         excuse_durable_entries(machine);
         move_store(machine.drive(), copy_directory, data_directory);
         machine.host().files() = std::move(checkpoint.files);
+        machine.host().copied = checkpoint.by_copying;
         harmed_ = checkpoint.member;
     }
     several_harmed_ = checkpoints.size() > 1;

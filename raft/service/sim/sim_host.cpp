@@ -89,7 +89,7 @@ SimHost::SimHost(const World& world, NodeId machine)
 }
 
 void SimHost::wipe() {
-    cramped = lost_snapshot_volume = false;
+    cramped = lost_snapshot_volume = copied = false;
     files_.clear();
     while (!drive_.directories().empty())
         drive_.remove_directory(std::string(drive_.directories().begin()->first));

@@ -43,6 +43,7 @@ class SimHost final : public service::Host {
     std::uint64_t quota = 0;
     bool cramped = false;              // it has room for no key at all, until it is wiped
     bool lost_snapshot_volume = false; // snapshots/ cannot be made again, until it is wiped
+    bool copied = false;               // its files are a copy, unlike a restored virtual machine's
     std::function<void(service::Event)> on_event{};
 
     [[nodiscard]] Time now() const override { return now_; }
@@ -88,6 +89,13 @@ class SimHost final : public service::Host {
     Result<void> rename(const std::string& from, const std::string& to) override;
     Result<std::unique_ptr<Storage>>
     open_directory(const std::string& path, bool read_only) override;
+    [[nodiscard]] bool was_copied(const std::string& /*directory*/) const override {
+        return copied;
+    }
+    Result<void> record_location(const std::string& /*directory*/) override {
+        copied = false;
+        return {};
+    }
     Result<std::string_view> open_storage(
         const std::string& directory, service::IoMode mode, std::span<std::byte> arena,
         service::LoopStorage& wal, service::LoopStorage& snapshots) override;

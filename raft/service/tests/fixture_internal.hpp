@@ -176,6 +176,16 @@ struct Service : ::testing::Test {
     wire::Response ask(const wire::Request& request, std::uint64_t id = 1) {
         return *connect(node(id).client).call(request, patience());
     }
+    /// Does what `ctl accept-loss` does, once the first of these members names that command.
+    void accept_loss(const std::vector<std::uint64_t>& ids) {
+        ASSERT_TRUE(eventually([&] {
+            return status(ids[0]).problem.find("`ctl accept-loss`") != std::string::npos;
+        })) << status(ids[0]).problem;
+        for (const std::uint64_t id : ids)
+            ASSERT_TRUE(eventually([&] { return status(id).id == id; }));
+        for (const std::uint64_t id : ids)
+            EXPECT_EQ(ask({.op = Op::accept_loss}, id).status, Status::ok);
+    }
     std::string http(const std::string& line, std::uint64_t id = 1) {
         auto connection = connect(node(id).http, line + " HTTP/1.1\r\n\r\n");
         EXPECT_TRUE(is_closed_by_server(connection));

@@ -71,13 +71,36 @@ TEST_F(ServiceFounding, ASilentNodeIsAwaitedLongerThanAnAbsentOne) {
     EXPECT_TRUE(logs("without an answer from every node"));
 }
 
-TEST_F(ServiceFounding, AMajorityOfFoundersStartsAndTheRestFollows) {
+TEST_F(ServiceFounding, AMajorityOfFoundersStartsOnlyIfTheOperatorSaysSo) {
     declare(3);
     start(1);
     start(2);
+    accept_loss({1, 2});
     ASSERT_TRUE(user().put("k", "v").ok());
     start(3);
     EXPECT_TRUE(eventually([&] { return status(3).ready && status(3).keys == 1; }));
+    EXPECT_FALSE(ask({.op = Op::accept_loss}).found);
+}
+
+TEST_F(ServiceFounding, TwoEmptyDisksDoNotFoundASecondCluster) {
+    launch(3);
+    ASSERT_TRUE(user().put("owner", "first").ok());
+    for (const std::uint64_t id : {1U, 2U, 3U})
+        stop(id);
+    for (const std::uint64_t id : {1U, 2U}) {
+        fs::rename(node(id).data_dir, node(id).data_dir + ".volume");
+        start(id);
+    }
+    ASSERT_TRUE(eventually([&] { return status(1).problem.starts_with("waiting for node 3 "); }));
+    EXPECT_EQ(ask({.op = Op::get, .key = "owner"}).status, Status::no_leader);
+    start(3);
+    for (const std::uint64_t id : {1U, 2U}) {
+        EXPECT_THAT(exit_of(id).context, HasSubstr("was wiped"));
+        fs::remove_all(node(id).data_dir);
+        fs::rename(node(id).data_dir + ".volume", node(id).data_dir);
+        start(id);
+    }
+    EXPECT_EQ(user().get("owner").value, "first");
 }
 
 TEST_F(ServiceFounding, AFoundedFileStopsAnEmptyFounderWithoutWitnesses) {

@@ -166,6 +166,7 @@ struct ServiceRecovery : Service {
             fs::rename(folder, directory.path() / (id + ".stopped"));
             fs::rename(directory.path() / (id + "c"), folder);
             fs::rename(directory.path() / (id + ".before"), folder / "WITNESS");
+            fs::remove(folder / "LOCATION"); // a power cut makes no copy
         }
         std::ofstream(data(2) / "wal/SUPER") << super;
     }
@@ -223,6 +224,56 @@ TEST_F(ServiceRecovery, ASyncedEntryThatVanishedIsWaitedFor) {
     erase_from(2, "new value");
     expect_wait_for_member_1();
     expect_repaired("new value");
+}
+
+TEST_F(ServiceRecovery, AMajorityGoesOnWithoutASyncedEntryOnceTheOperatorAccepts) {
+    crash_after("new value", true);
+    erase_from(2, "new value");
+    start(2);
+    ASSERT_TRUE(eventually([&] { return status(2).id == 2; }));
+    EXPECT_EQ(ask({.op = Op::accept_loss}, 2).status, Status::refused) << "it is no majority";
+    start(3);
+    accept_loss({2, 3});
+    EXPECT_EQ(user().get("k").value, "old");
+}
+
+TEST_F(ServiceRecovery, ASoleVoterServesNothingAfterAKnownLossUntilTheOperatorAccepts) {
+    launch();
+    put_on({1}, "old");
+    put_on({1}, "new value");
+    const std::string super = settled_superblock(1);
+    stop(1);
+    std::ofstream(data(1) / "wal/SUPER") << super;
+    fs::remove(data(1) / "WITNESS");
+    erase_from(1, "new value");
+    for (int starts = 0; starts < 2; ++starts) {
+        if (starts > 0) stop(1);
+        start(1);
+        ASSERT_TRUE(eventually([&] { return status().problem.ends_with("what is left"); }));
+        for (const bool stale : {false, true})
+            EXPECT_EQ(ask({.op = Op::get, .stale = stale, .key = "k"}).status, Status::no_leader);
+    }
+    accept_loss({1});
+    EXPECT_EQ(user().get("k").value, "old");
+    stop(1);
+    launch();
+}
+
+TEST_F(ServiceRecovery, AnOfflineBackupChangesNothingInItsSource) {
+    crash_after(two_blocks, false);
+    erase_from(2, "its end");
+    fs::remove_all(data(3) / "snapshots");
+    const auto files = [&] {
+        std::map<fs::path, std::string> found;
+        for (const auto& entry : fs::recursive_directory_iterator(directory.path()))
+            found[entry.path()] = entry.is_regular_file() ? contents(entry.path()) : "";
+        return found;
+    };
+    const auto before = files();
+    ASSERT_TRUE(backup_data_directory(data(2), directory / "backup"));
+    fs::remove(directory / "backup");
+    EXPECT_FALSE(backup_data_directory(data(3), directory / "backup"));
+    EXPECT_TRUE(files() == before);
 }
 
 TEST_F(ServiceRecovery, StrictRecoveryAlsoWaitsForAnEntryAfterTheMark) {
@@ -283,7 +334,7 @@ TEST_F(ServiceRecovery, NobodyLeadsWhenEveryCopyOfAnEntryIsDamaged) {
         flip(data(id) / "wal", "value-2");
         start(id);
     }
-    EXPECT_TRUE(logs("no member is known to hold every entry"));
+    EXPECT_TRUE(logs("`ctl accept-loss` goes on with what is left"));
     for (const std::uint64_t id : {1U, 2U, 3U})
         EXPECT_EQ(status(id).leader, 0U);
 }

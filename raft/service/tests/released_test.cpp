@@ -41,7 +41,9 @@ constexpr Release releases[] = {
     {"5272fad3", "5272fad3000000000000000000000001", "007c0d18d9c9b7b1bb7c464c46bdf470",
      "1f85d770840f4e0a0170fa584e3c9f9f", false, true},
     {"43cff496", "43cff496000000000000000000000001", "c8813c29a9d701d6d6fe27fbadaa6f00",
-     "1348c48c598d5a1ab3e6300c9f5f46bc", false, true}};
+     "1348c48c598d5a1ab3e6300c9f5f46bc", false, true},
+    {"01f4f680", "01f4f680000000000000000000000001", "4e3f4b752e8e6422f61f607dc2eaa228",
+     "a783251998ea05e6ab240eec5c3d4a86", false, true}};
 
 struct ServiceReleased : Service, ::testing::WithParamInterface<std::size_t> {
     const Release& release = releases[GetParam()];
@@ -101,8 +103,13 @@ TEST_P(ServiceReleased, KilledAndStoppedDirectoriesGiveOfflineBackups) {
 }
 
 TEST_P(ServiceReleased, OnlyASyncMarkRevealsAWriteThatVanished) {
-    const fs::path segment = directory.path() / "2/wal/wal-0000000000000001.seg";
-    const std::string bytes = *read_text_file(segment, Bytes{2U << 20});
+    fs::path segment;
+    std::string bytes;
+    for (const auto& entry : fs::directory_iterator(directory.path() / "2/wal")) {
+        if (bytes.find("after the backup") != std::string::npos) break;
+        segment = entry.path();
+        bytes = *read_text_file(segment, Bytes{2U << 20});
+    }
     const std::size_t last_write = bytes.find("after the backup");
     ASSERT_NE(last_write, std::string::npos);
     fs::resize_file(segment, last_write / 4096 * 4096);

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// A stopped member whose directory is put back to an older copy.
+// Members that go back to an earlier state, as restored virtual machines do. Such a restore keeps
+// the inodes, so these tests delete LOCATION, by which a member would notice their copies.
 #include <algorithm>
 #include <filesystem>
 #include <fstream>
@@ -31,6 +32,7 @@ struct ServiceRollback : Service {
         stop(1);
         fs::remove_all(node(2).data_dir + part);
         fs::rename((directory / "old").concat(part), node(2).data_dir + part);
+        fs::remove(node(2).data_dir + "/LOCATION");
         skip_log();
     }
     using Ids = std::vector<std::uint64_t>;
@@ -48,6 +50,7 @@ struct ServiceRollback : Service {
             const std::string& path = node(id).data_dir;
             fs::remove_all(path + part);
             fs::copy((path + name).append(part), path + part, fs::copy_options::recursive);
+            fs::remove(path + "/LOCATION");
         }
         skip_log();
     }
@@ -233,21 +236,38 @@ TEST_F(ServiceRollback, AStaleWitnessFileDoesNotOverruleLogsThatAgree) {
     save("agreed");
     put_back("late", {1, 2, 3}, "/WITNESS");
     start_all({1, 2, 3});
+    accept_loss({1, 2, 3}); // the files prove that the fork has lost entries
     EXPECT_TRUE(become_ready({1, 2, 3}));
     EXPECT_EQ(user().get("k").value, "39");
 }
 
-TEST_F(ServiceRollback, VotersWhoseLogsAllWentBackServeUnlessRecoveryIsStrict) {
+TEST_F(ServiceRollback, VotersWhoseLogsAllWentBackServeOnceTheOperatorAccepts) {
     grow_to(3);
     put_back("early", {1, 2, 3}, "/wal");
-    file.strict_recovery = true;
     start_all({1, 2, 3});
     for (const std::uint64_t id : {1U, 2U, 3U})
-        ASSERT_TRUE(reports(id, "had committed entries that this log lacks; if that lasts"));
+        ASSERT_TRUE(reports(id, "had committed entries that this log lacks"));
     save("waiting");
-    file.strict_recovery = false;
-    launch(3);
+    start_all({1, 2, 3});
+    accept_loss({1, 2, 3});
     EXPECT_EQ(user().get("k").value, "early");
+    ASSERT_TRUE(become_ready({1, 2, 3}));
+    save("accepted");
+    launch(3);
+}
+
+TEST_F(ServiceRollback, ASoleVoterWhoseLogWentBackServesOnceTheOperatorAccepts) {
+    for (const char* value : {"early", "late"}) {
+        launch();
+        ASSERT_TRUE(user().put("k", value).ok());
+        save(value);
+    }
+    put_back("early", {1}, "/wal");
+    start(1);
+    accept_loss({1});
+    EXPECT_EQ(user().get("k").value, "early");
+    stop(1);
+    launch();
 }
 
 TEST_F(ServiceRollback, VotersWhoseLogsAllWentBackWaitForAMemberThatJoinedSince) {

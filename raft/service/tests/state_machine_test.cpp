@@ -193,6 +193,9 @@ TEST_F(ServiceMachine, AFollowerAnswersWhileItRestoresASnapshot) {
     start(3);
     ASSERT_TRUE(eventually([&] { return controls.restore.waiting == 1; }));
     EXPECT_EQ(status(3).id, 3U);
+    client::Client reader = user();
+    reader.prefer(node(3).client);
+    EXPECT_EQ(reader.query("size").value, "60") << "it moves on from a member that is not ready";
     controls.restore.open();
     EXPECT_TRUE(
         eventually([&] { return ask({.op = Op::query, .value = "size"}, 3).value == "60"; }));
@@ -333,6 +336,7 @@ TEST_F(ServiceMachine, APeerOfAnotherTypeIsRefusedByName) {
     start(2);
     machine = {};
     start(3);
+    accept_loss({1, 2});
     EXPECT_TRUE(
         logs(R"(member 3 has the state machine \"key-value\", but this program runs \"tape\")"));
     EXPECT_TRUE(logs(R"(has the state machine \"tape\", but this program runs \"key-value\")"));
@@ -349,6 +353,24 @@ TEST_F(ServiceMachine, AMemberThatRepliesDifferentlyIsFoundOut) {
     ASSERT_TRUE(user().command("a").ok());
     EXPECT_TRUE(eventually([&] { return status(3).role == "diverged"; }));
     EXPECT_EQ(user().command("b").value, "ab");
+}
+
+TEST_F(ServiceMachine, ALearnerThatRepliesDifferentlyIsNotPromoted) {
+    launch();
+    ASSERT_TRUE(user().command("a").ok());
+    declare(2);
+    node(2).join = true;
+    machine = machine_type<Tape>("tape", &controls, "other ");
+    start(2);
+    const wire::Request add{
+        .op = Op::member_add,
+        .member = 2,
+        .peer_address = node(2).peer,
+        .client_address = node(2).client};
+    ASSERT_TRUE(user().call(add).ok());
+    const client::Reply promoted = user().call({.op = Op::member_promote, .member = 2});
+    EXPECT_EQ(promoted.status, Status::refused);
+    EXPECT_THAT(promoted.message, HasSubstr("has diverged"));
 }
 
 TEST_F(ServiceMachine, AnInvalidTypeIsRefusedBeforeAnythingIsWritten) {

@@ -195,22 +195,24 @@ except ssl.SSLWantReadError:
     EXPECT_EQ(user().get("k").value, "last");
 }
 
-TEST_F(ServiceTls, OnlyNamedCertificatesAdminister) {
+TEST_F(ServiceTls, OnlyMembersAndNamedCertificatesAdminister) {
     sh("authority ca; member 1 ca; able client ca; plain operator ca\n"
        "plain namesake client -subj /CN=operator; cat client.pem >> namesake.pem");
     declare_secure();
     file.admins = {"operator"};
     EXPECT_EQ(wire::parse_cluster_file(to_json(file), "f")->admins, file.admins);
     launch();
-    for (const char* name : {"client", "namesake", "m1"}) {
+    for (const char* name : {"client", "namesake"}) {
         EXPECT_TRUE(as(name).put("k", "v").ok()) << name;
         for (const Op op :
-             {Op::member_add, Op::member_promote, Op::member_remove, Op::transfer, Op::backup}) {
+             {Op::member_add, Op::member_promote, Op::member_remove, Op::transfer, Op::backup,
+              Op::accept_loss}) {
             const client::Reply reply = as(name).call({.op = op, .member = 2});
             EXPECT_EQ(reply.status, Status::refused) << name;
             EXPECT_THAT(reply.message, HasSubstr("tls.admins")) << name;
         }
     }
+    EXPECT_TRUE(as("m1").call({.op = Op::transfer, .member = 1}).ok());
     const client::Reply added = as("operator")
                                     .call(
                                         {.op = Op::member_add,
@@ -274,7 +276,8 @@ TEST_F(ServiceTls, SighupReloadsAdminsAndSurvivesBadFiles) {
     };
     auto ordinary = connect_as("client", node().client);
     auto named = connect_as("operator", node().client);
-    EXPECT_TRUE(administers(ordinary));
+    EXPECT_FALSE(administers(ordinary));
+    EXPECT_FALSE(administers(named));
 
     wire::ClusterFile edited = file;
     edited.admins = {"operator"};
@@ -289,8 +292,9 @@ TEST_F(ServiceTls, SighupReloadsAdminsAndSurvivesBadFiles) {
     EXPECT_FALSE(administers(ordinary));
     EXPECT_TRUE(administers(named));
 
-    reload(to_json(file), "every client may administer");
-    EXPECT_TRUE(administers(ordinary));
+    skip_log();
+    reload(to_json(file), "tls.admins reloaded");
+    EXPECT_FALSE(administers(named));
 }
 
 TEST_F(ServiceTls, SighupWithoutTlsIsHarmless) {

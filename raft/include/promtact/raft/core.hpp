@@ -81,6 +81,9 @@ class Core {
     /// The member moves to a later term, in which it grants no vote, and has a possible_loss() of
     /// unknown extent. False, and nothing changes, for numbers that no correct member reports.
     bool rolled_back(Term seen, LogPosition reached);
+    /// Ends a possible_loss() without a repair, so that this member's vote counts in full again.
+    /// Committed entries can be lost, so only an operator may decide this.
+    void accept_loss() noexcept;
     /// While paused, Output::apply stays empty, and reads of later entries wait. Elections,
     /// replication and commits go on, so another thread can copy the application's state.
     void pause_applying(bool paused) noexcept { applying_paused_ = paused; }

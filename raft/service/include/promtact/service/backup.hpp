@@ -34,7 +34,8 @@ struct BackupInfo {
 Result<BackupInfo> verify_backup(const std::string& file);
 
 /// Backs up a stopped node. Includes every entry of its log, because the stored commit index lags
-/// behind acknowledged writes. Errors: busy (the node runs); exists (`file`); not_found; corrupt
+/// behind acknowledged writes. It only reads `data_dir`, and needs room for a copy of it beside
+/// `file`. Errors: busy (the node runs); exists (`file`); not_found; corrupt
 Result<BackupInfo> backup_data_directory(const std::string& data_dir, const std::string& file);
 
 /// Verifies `file` and prepares a missing or empty data directory from it. Do this for every

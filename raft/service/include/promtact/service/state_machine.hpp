@@ -45,6 +45,9 @@ struct MachineType {
     std::string name{key_value_type};
     /// Returns an instance in the initial state. It may be called on any thread.
     std::function<std::unique_ptr<StateMachine>()> make{};
+    /// Must change whenever the effect of a command may. If it is empty, a hash of the executable
+    /// stands in, which misses a change in a shared library or a configuration file.
+    std::string build{};
 };
 
 /// A class with the four functions of StateMachine. It need not derive from that.

@@ -29,7 +29,7 @@ inline constexpr std::size_t range_bytes_max = std::size_t{1} << 20;
 inline constexpr std::uint64_t session_window = 64;
 
 /// Each operation lists its request fields, then its response fields. Any member serves get, range,
-/// query, barrier, status and backup; the others need the leader.
+/// query, barrier, status, backup and accept_loss; the others need the leader.
 enum class Op : std::uint8_t {
     put = 1,             // key, value, session fields -> found
     remove = 2,          // key, session fields -> found, value (the old one)
@@ -53,6 +53,8 @@ enum class Op : std::uint8_t {
     command = 15, // value, session fields -> value
     query = 16,   // value, stale -> value
     barrier = 17, // -> leader, index; a linearizable read of nothing
+    // -> found (the member was waiting), message. It stops waiting for data that it may lack.
+    accept_loss = 18,
 };
 
 struct Request {

@@ -92,6 +92,9 @@ struct Report {
     /// The sender asks for a brief report, which has only `applied` and `digest`, whenever those
     /// change. Never set up to release 0.8.0.
     bool wants_brief = false;
+    /// What members with an application's state machine add; raft/service defines its layout.
+    /// Always empty up to release 0.9.0.
+    std::string application{};
     friend bool operator==(const Report&, const Report&) = default;
 };
 
