@@ -4,6 +4,9 @@
 // Stopped members whose data directories are moved, or put back from an older copy.
 #include <filesystem>
 
+#include <promtact/base/read_file.hpp>
+#include <promtact/service/backup.hpp>
+
 #include "tests/fixture_internal.hpp"
 
 namespace promtact::service::copies_test {
@@ -84,9 +87,30 @@ TEST_F(ServiceCopies, AMovedMajorityServesOnceTheOperatorAccepts) {
     for (const std::uint64_t id : {1U, 2U}) {
         move(id);
         start(id);
+        if (id == 2) break;
+        ASSERT_TRUE(eventually([&] { return status(1).id == 1; }));
+        EXPECT_EQ(ask({.op = Op::accept_loss}).status, Status::refused) << "it is no majority";
     }
     accept_loss({1, 2});
     EXPECT_TRUE(user().put("k", "new").ok());
+}
+
+TEST_F(ServiceCopies, AnOfflineBackupChangesNothingInItsSource) {
+    launch_and_stop(2);
+    fs::remove_all(node(2).data_dir + "/snapshots");
+    const auto files = [&] {
+        std::map<fs::path, std::string> found;
+        for (const auto& entry : fs::recursive_directory_iterator(directory.path()))
+            found[entry.path()] = read_text_file(entry.path(), Bytes{8U << 20}).value_or("");
+        return found;
+    };
+    const auto before = files();
+    ASSERT_TRUE(backup_data_directory(node(1).data_dir, directory / "backup"));
+    fs::remove(directory / "backup");
+    EXPECT_THAT(
+        backup_data_directory(node(2).data_dir, directory / "backup").error().context,
+        HasSubstr(node(2).data_dir + " is damaged"));
+    EXPECT_TRUE(files() == before);
 }
 
 } // namespace promtact::service::copies_test

@@ -226,17 +226,6 @@ TEST_F(ServiceRecovery, ASyncedEntryThatVanishedIsWaitedFor) {
     expect_repaired("new value");
 }
 
-TEST_F(ServiceRecovery, AMajorityGoesOnWithoutASyncedEntryOnceTheOperatorAccepts) {
-    crash_after("new value", true);
-    erase_from(2, "new value");
-    start(2);
-    ASSERT_TRUE(eventually([&] { return status(2).id == 2; }));
-    EXPECT_EQ(ask({.op = Op::accept_loss}, 2).status, Status::refused) << "it is no majority";
-    start(3);
-    accept_loss({2, 3});
-    EXPECT_EQ(user().get("k").value, "old");
-}
-
 TEST_F(ServiceRecovery, ASoleVoterServesNothingAfterAKnownLossUntilTheOperatorAccepts) {
     launch();
     put_on({1}, "old");
@@ -255,25 +244,6 @@ TEST_F(ServiceRecovery, ASoleVoterServesNothingAfterAKnownLossUntilTheOperatorAc
     }
     accept_loss({1});
     EXPECT_EQ(user().get("k").value, "old");
-    stop(1);
-    launch();
-}
-
-TEST_F(ServiceRecovery, AnOfflineBackupChangesNothingInItsSource) {
-    crash_after(two_blocks, false);
-    erase_from(2, "its end");
-    fs::remove_all(data(3) / "snapshots");
-    const auto files = [&] {
-        std::map<fs::path, std::string> found;
-        for (const auto& entry : fs::recursive_directory_iterator(directory.path()))
-            found[entry.path()] = entry.is_regular_file() ? contents(entry.path()) : "";
-        return found;
-    };
-    const auto before = files();
-    ASSERT_TRUE(backup_data_directory(data(2), directory / "backup"));
-    fs::remove(directory / "backup");
-    EXPECT_FALSE(backup_data_directory(data(3), directory / "backup"));
-    EXPECT_TRUE(files() == before);
 }
 
 TEST_F(ServiceRecovery, StrictRecoveryAlsoWaitsForAnEntryAfterTheMark) {
@@ -334,9 +304,11 @@ TEST_F(ServiceRecovery, NobodyLeadsWhenEveryCopyOfAnEntryIsDamaged) {
         flip(data(id) / "wal", "value-2");
         start(id);
     }
-    EXPECT_TRUE(logs("`ctl accept-loss` goes on with what is left"));
+    EXPECT_TRUE(logs("`ctl accept-loss` goes on"));
     for (const std::uint64_t id : {1U, 2U, 3U})
         EXPECT_EQ(status(id).leader, 0U);
+    accept_loss({1, 2, 3});
+    EXPECT_EQ(user().get("k").value, "value-1");
 }
 
 TEST_F(ServiceRecovery, AConnectedVoterThatWithholdsItsVoteIsNotCalledMissing) {
