@@ -11,6 +11,7 @@
 #include <promtact/base/list_directory.hpp>
 #include <promtact/base/markup.hpp>
 #include <promtact/base/private_files.hpp>
+#include <promtact/base/private_outputs.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/harness/conclusion.hpp>
 #include <promtact/harness/long_run.hpp>
@@ -141,6 +142,7 @@ void remove_reports(const ReportFiles& files) {
 Result<void> claim_reports(
     const ReportFiles& files, Conclusion test, const OutputContext& context,
     std::vector<Output> others) {
+    note_inputs(context.read);
     others.insert(others.begin(), {junit_output(files), html_output(files)});
     Result<void> checked = check_outputs(others, context);
     if (checked) {

@@ -2,6 +2,7 @@
 // Copyright the Promtact authors
 #include <atomic>
 
+#include <promtact/base/private_outputs.hpp>
 #include <promtact/harness/long_run.hpp>
 #include <promtact/harness/outputs.hpp>
 
@@ -32,6 +33,7 @@ bool InterruptGuard::seen() noexcept {
 
 Result<void>
 may_write(const std::vector<OutputFile>& files, std::span<const std::filesystem::path> read) {
+    note_inputs(read);
     std::vector<Output> outputs;
     outputs.reserve(files.size());
     for (const OutputFile& file : files)

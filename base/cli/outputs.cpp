@@ -22,6 +22,7 @@
 #include <promtact/base/bytes.hpp>
 #include <promtact/base/numbers.hpp>
 #include <promtact/base/private_files.hpp>
+#include <promtact/base/private_outputs.hpp>
 #include <promtact/base/read_file.hpp>
 #include <promtact/base/trace_hash.hpp>
 #include <promtact/base/unique_fd.hpp>
@@ -135,7 +136,7 @@ bool is_writable(const Destination& to, const fs::path& created) {
 // A file that was closed to other users stays closed. With an ACL, the group's bits are its mask.
 Result<void> replace_file(const fs::path& path, std::string_view text) {
     struct stat old {};
-    if (::stat(path.c_str(), &old) != 0 || (old.st_mode & S_IROTH) != 0)
+    if (!has_private_input && (::stat(path.c_str(), &old) != 0 || (old.st_mode & S_IROTH) != 0))
         return write_file_atomic(path, text);
     const bool has_acl = ::getxattr(path.c_str(), "system.posix_acl_access", nullptr, 0) > 0;
     PROMTACT_TRY(create_privately([&] { return write_file_atomic(path, text); }));
@@ -143,7 +144,7 @@ Result<void> replace_file(const fs::path& path, std::string_view text) {
     struct stat made {};
     const bool same_group = ::fstat(fd.get(), &made) == 0 && made.st_gid == old.st_gid;
     // File systems without modes refuse this.
-    ::fchmod(fd.get(), same_group && !has_acl ? old.st_mode & 0660U : 0600U);
+    ::fchmod(fd.get(), same_group && !has_acl && !has_private_input ? old.st_mode & 0660U : 0600U);
     return {};
 }
 

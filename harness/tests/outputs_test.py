@@ -120,8 +120,32 @@ class Outputs(unittest.TestCase):
         self.assertIn("is read by", self.call("check file --junit file").stderr)
         self.assertEqual(self.file.read_text(), "<testsuites/>")
 
-    def test_a_private_file_stays_private(self):
+    def open_inputs(self):
         self.addCleanup(os.umask, os.umask(0o022))
+        for path in (self.root, *self.root.iterdir()):
+            path.chmod(0o755)
+        if not all(folder.stat().st_mode & 0o001 for folder in self.root.parents):
+            self.skipTest("needs a temporary directory that every user can enter")
+
+    def test_a_private_input_gives_private_outputs(self):
+        (self.root / "absent").write_text('{"password": "made-up"}')
+        self.open_inputs()
+        inputs = [self.root / name for name in ("h.edn", "s.json", "case.json", "absent")]
+        for line in self.lines("file", UNWRITTEN):
+            if line.startswith(("compose", "evidence", "gates")):
+                continue
+            self.file.unlink(missing_ok=True)
+            for closed, mode in (([], 0o644), (inputs, 0o600), ([self.root], 0o600)):
+                for path in closed:
+                    path.chmod(0o700)
+                self.call(line)
+                self.assertEqual(self.file.stat().st_mode & 0o777, mode, line)
+                self.file.chmod(0o644)
+                for path in closed:
+                    path.chmod(0o755)
+
+    def test_a_private_file_stays_private(self):
+        self.open_inputs()
         for line in self.lines("file", UNWRITTEN):
             self.file.write_text("")
             for mode in (0o640, 0o600):

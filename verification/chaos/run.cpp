@@ -11,6 +11,7 @@
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/held_disks.hpp>
 #include <promtact/base/private_files.hpp>
+#include <promtact/base/private_outputs.hpp>
 #include <promtact/chaos/output_directory.hpp>
 #include <promtact/scenario/kernel.hpp>
 
@@ -39,7 +40,7 @@ bool acts_on_packets(const Plan& plan) {
 Result<void> publish(
     const Plan& plan, const RunOptions& options, const Report& report, OutputDirectory& directory) {
     const auto write = [&] { return write_reports(plan, options, report); };
-    if (report.verdict != Verdict::pass) return create_privately(write);
+    if (report.verdict != Verdict::pass || has_private_input) return create_privately(write);
     directory.keep_modes();
     return write();
 }

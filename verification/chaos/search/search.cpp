@@ -13,6 +13,7 @@
 #include <promtact/base/job_limits.hpp>
 #include <promtact/base/numbers.hpp>
 #include <promtact/base/private_files.hpp>
+#include <promtact/base/private_outputs.hpp>
 #include <promtact/base/read_file.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/chaos_search/saved_scenario.hpp>
@@ -663,13 +664,14 @@ Result<SearchReport> search(const SearchOptions& options) {
     file.allow_length(options.longest_run);
     PROMTACT_TRY_ASSIGN(
         report, Searcher(used, file, std::move(kinds), points, entries, report).run());
-    if (report.verdict == Verdict::pass) directory.keep_modes();
+    const bool open = report.verdict == Verdict::pass && !has_private_input;
+    if (open) directory.keep_modes();
     if (report.failure && options.save.empty())
         PROMTACT_TRY(file.save_origin_of(report.failure->scenario));
     const auto write = [&] {
         return write_file_atomic(options.run.out / "search.json", to_json(report, options));
     };
-    PROMTACT_TRY(report.verdict == Verdict::pass ? write() : create_privately(write));
+    PROMTACT_TRY(open ? write() : create_privately(write));
     return report;
 }
 
