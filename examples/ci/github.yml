@@ -39,19 +39,14 @@ jobs:
       - name: Power cuts
         run: >
           sudo .promtact/promtact powercut -c "$POWERCUT_FILE" --seed "$GITHUB_RUN_ID" $POWERCUT_FLAGS
-          --out reports/powercut --junit reports/powercut.xml --html reports/powercut.html
+          --junit reports/powercut.xml --html reports/powercut.html
       - name: Chaos search
         if: ${{ !cancelled() && steps.promtact.outcome == 'success' }}
         run: >
           sudo .promtact/promtact chaos -c "$CHAOS_FILE" --yes-really --search --seed "$GITHUB_RUN_ID"
-          --duration "$SEARCH_TIME" --shrink-time "$SEARCH_TIME" --save reports/chaos-failure.json
+          --duration "$SEARCH_TIME" --shrink-time "$SEARCH_TIME"
           --junit reports/chaos.xml --html reports/chaos.html
-      - name: Pack the nodes' files # an artifact drops hidden files and links, and refuses some names
-        if: always()
-        run: |
-          umask 077
-          [ ! -d chaos-search ] || sudo tar --sparse -czf - chaos-search >reports/chaos-search.tar.gz
-      - name: Keep the reports
+      - name: Keep the reports # saved failures stay behind, because they hold the tested files and keys
         if: always()
         uses: actions/upload-artifact@v4
         with:

@@ -23,7 +23,7 @@
       fi
       echo "${PROMTACT_SHA256:?}  .promtact/promtact" | sha256sum --check --strict
       chmod +x .promtact/promtact
-  artifacts:
+  artifacts: # saved failures stay behind, because they hold the tested files and keys
     when: always
     paths: [reports/]
     reports:
@@ -39,16 +39,12 @@ power-cuts:
   script:
     - >
       .promtact/promtact powercut -c "$POWERCUT_FILE" --seed "$CI_PIPELINE_ID" $POWERCUT_FLAGS
-      --out reports/powercut --junit reports/powercut.xml --html reports/powercut.html
+      --junit reports/powercut.xml --html reports/powercut.html
 
 chaos-search:
   extends: .promtact
   script:
     - >
       .promtact/promtact chaos -c "$CHAOS_FILE" --yes-really --search --seed "$CI_PIPELINE_ID"
-      --duration "$SEARCH_TIME" --shrink-time "$SEARCH_TIME" --save reports/chaos-failure.json
+      --duration "$SEARCH_TIME" --shrink-time "$SEARCH_TIME"
       --junit reports/chaos.xml --html reports/chaos.html
-  after_script: # a zip archive would fill the holes of the nodes' disk images
-    - |
-      umask 077
-      [ ! -d chaos-search ] || tar --sparse -czf reports/chaos-search.tar.gz chaos-search

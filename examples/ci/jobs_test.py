@@ -8,9 +8,9 @@ usage: jobs_test.py PROMTACT
 import hashlib
 import os
 import pathlib
+import re
 import subprocess
 import sys
-import tarfile
 import tempfile
 import unittest
 from xml.etree import ElementTree
@@ -67,19 +67,9 @@ class Jobs:
             self.assertIn(cause, ElementTree.parse(kept / f"{name}.xml").find(".//error").text)
             self.assertIn(cause, (kept / f"{name}.html").read_text())
 
-    def test_a_failure_is_kept_with_all_its_files(self):
-        self.assertIn(f"--out {self.kept}", self.shell(" powercut ", "", "echo ").stdout)
-        self.assertEqual(self.shell("tar --sparse").returncode, 0)  # the search never started
-        self.shell("sha256sum")
-        data = self.root / "chaos-search/runs/1/data/1"
-        data.mkdir(parents=True)
-        (data / ".wal:1").write_text("record")
-        (data / "current").symlink_to("absent")
-        self.assertEqual(self.shell("tar --sparse").returncode, 0)
-        self.assertEqual((self.root / self.kept / "chaos-search.tar.gz").stat().st_mode & 0o77, 0)
-        with tarfile.open(self.root / self.kept / "chaos-search.tar.gz") as archive:
-            members = {pathlib.Path(one.name).name: one for one in archive}
-        self.assertEqual((members[".wal:1"].size, members["current"].linkname), (6, "absent"))
+    def test_only_the_reports_are_uploaded(self):
+        uses = re.findall(rf"(\S+) +\S*{self.kept}", " ".join(self.commands))
+        self.assertEqual(sorted(uses), ["--html", "--html", "--junit", "--junit"])
 
 
 class GitHub(Jobs, unittest.TestCase):
@@ -97,7 +87,7 @@ class GitLab(Jobs, unittest.TestCase):
     variables = {**jobs[".promtact"]["variables"], "CI_PIPELINE_ID": "12345678901",
                  **jobs["power-cuts"]["rules"][0]["variables"]}
     commands = [line for job in jobs.values()
-                for part in ("before_script", "script", "after_script")
+                for part in ("before_script", "script")
                 for line in job.get(part, [])]
     [kept] = jobs[".promtact"]["artifacts"]["paths"]
 
