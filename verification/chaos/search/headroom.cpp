@@ -6,24 +6,23 @@
 #include <thread>
 
 #include <promtact/base/control_groups.hpp>
+#include <promtact/base/job_limits.hpp>
 
 #include "headroom_internal.hpp"
 
 namespace promtact::chaos {
 
-HostUse HostUse::now() {
-    HostUse use;
+HostUse HostUse::now(const SystemRoots& roots) {
+    HostUse use{.available_kib = available_memory(roots).value_or(0) >> 10};
     // The idle time of CPUs that are not ours is no room for us.
-    if (default_jobs() < std::thread::hardware_concurrency()) return use;
+    if (default_jobs(roots) < std::thread::hardware_concurrency()) return use;
     std::string word;
-    std::ifstream times("/proc/stat");
+    std::ifstream times(roots.proc + "/stat");
     times >> word;
     for (std::uint64_t column = 0, ticks = 0; column < 8 && times >> ticks; ++column) {
         use.all_ticks += ticks;
         if (column != 3 && column != 4) use.busy_ticks += ticks; // not idle or iowait
     }
-    for (std::ifstream memory("/proc/meminfo"); memory >> word;)
-        if (word == "MemAvailable:") memory >> use.available_kib;
     return use;
 }
 

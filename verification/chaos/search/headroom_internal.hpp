@@ -6,15 +6,17 @@
 
 #include <cstdint>
 
+#include <promtact/base/mount_table.hpp>
+
 namespace promtact::chaos {
 
 struct HostUse {
     std::uint64_t busy_ticks = 0; // of all CPUs, since the boot
     std::uint64_t all_ticks = 0;
-    std::uint64_t available_kib = 0;
+    std::uint64_t available_kib = 0; // within the limits of our cgroups
 
     /// What cannot be read is 0.
-    static HostUse now();
+    static HostUse now(const SystemRoots& roots = {});
 };
 
 /// How many runs fit, up to twice the `jobs` that ran between the two samples.

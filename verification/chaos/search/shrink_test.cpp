@@ -4,6 +4,7 @@
 
 #include <gtest/gtest.h>
 
+#include "fake_system.hpp"
 #include "headroom_internal.hpp"
 #include "shrink_internal.hpp"
 
@@ -103,6 +104,21 @@ TEST(ChaosShrink, AddsJobsOnlyOnAHostWithSpareTimeAndMemory) {
     EXPECT_EQ(jobs_that_fit(2, before, {10, 100, 600}), 2U);
     EXPECT_EQ(jobs_that_fit(1, before, {10, 100, 950}), 1U);
     EXPECT_EQ(jobs_that_fit(2, {}, {}), 2U);
+}
+
+TEST(ChaosShrink, AddsNoJobsInAContainerThatIsHalfFull) {
+    testing::FakeSystem host;
+    host.write("proc/meminfo", "MemAvailable: 64000000 kB\n");
+    host.mounts("1 1 0:1 / " + host.roots().sys + " rw - cgroup2 none rw\n");
+    host.write("proc/self/cgroup", "0::/job\n");
+    host.write("sys/job/cgroup.procs", "");
+    host.write("sys/job/memory.max", "2048000\n");
+    const std::uint64_t before = HostUse::now(host.roots()).available_kib;
+    host.write("sys/job/memory.stat", "anon 1024000\n");
+    const std::uint64_t after = HostUse::now(host.roots()).available_kib;
+    EXPECT_EQ(before, 2000U);
+    EXPECT_EQ(after, 1000U);
+    EXPECT_EQ(jobs_that_fit(2, {0, 0, before}, {10, 100, after}), 2U);
 }
 
 TEST(ChaosShrink, FindsThatNoFaultIsNeeded) {
