@@ -82,8 +82,8 @@ constexpr std::array<Setting, 27> settings{{
      "paths outside {data} where every run's writes reach the host; with commas"},
     {"cuts,runs", "NUMBER", "cuts", "number of power cuts (default 20)"},
     {"fs", "LIST", "fs",
-     "ext4, ext4-nojournal, xfs, btrfs, all of those, or posix; several with commas (default ext4; "
-     "posix for a command after -- or without root)"},
+     "ext4, ext4-nojournal, xfs, btrfs, all of those, or posix; several with commas (default: any "
+     "loss that ext4, xfs or btrfs permits fails)"},
     {"sector", "NUMBER", "sector", "writes tear at multiples of 512 (default) or 4096 bytes"},
     {"cuts-per-disk", "NUMBER", "cutsPerDisk", "cuts before the disk is replaced (default 10)"},
     {"load", "DURATION", "load",
@@ -100,7 +100,7 @@ constexpr std::array<Setting, 27> settings{{
     {"jobs", "NUMBER", "jobs",
      "crash states to check at once (default 0: one per core, at most 16)"},
     {"confirm", "LIST", "confirm",
-     "where to try what posix finds: ext4, xfs, btrfs (default all three) or none"},
+     "where to try what the model finds: ext4, xfs, btrfs (default all three) or none"},
     {"recorder", "fuse|ptrace", "recorder",
      "what records the program (default: fuse, or ptrace without /dev/fuse or namespaces)"},
     {"failed-syncs", "true|false", "failedSyncs",
@@ -140,13 +140,6 @@ bool names_no_file_system(const std::string& config) {
     return file && file->find("fs") == nullptr && file->find("fileSystem") == nullptr;
 }
 
-// An image's entry point that runs once has the default of any such command.
-bool defaults_to_posix(const durability::Plan& plan) {
-    if (plan.test) return true;
-    return !plan.root.empty() && plan.writer.empty() && plan.checker.empty() &&
-           plan.command.empty();
-}
-
 Result<durability::Plan> plan_from(
     const std::string& config, const std::string& saved, std::span<const std::string> values,
     std::span<const std::string> globs, std::span<const std::string> command) {
@@ -160,10 +153,7 @@ Result<durability::Plan> plan_from(
         if (plan && !saved.empty()) plan->file_systems = saved_kinds;
         if (plan && !saved.empty()) plan->posix = saved_kinds.empty();
     }
-    if (plan && !command.empty()) {
-        plan->command.assign(command.begin(), command.end());
-        if (names_no_file_system(config)) PROMTACT_TRY(durability::set_field(*plan, "fs", "posix"));
-    }
+    if (plan && !command.empty()) plan->command.assign(command.begin(), command.end());
     // A file that cannot be read is the user's to fix, not a missing capability of the host.
     if (!plan && plan.error().code == Errc::denied)
         return Error{Errc::invalid_argument, 0, describe(plan.error())};
@@ -199,11 +189,12 @@ class LiveStatus {
             now - shown_at_ < style_.plain_interval)
             return;
         shown_at_ = now;
-        progress_.update(count, std::string(activity) + forecast(now));
+        const char* found = announced_ && is_transient() ? "; Ctrl-C shows the cause found" : "";
+        progress_.update(count, std::string(activity) + forecast(now) + found);
     }
 
     void announce(const durability::Finding& cause) {
-        if (std::exchange(announced_, true) && brief_) return;
+        if ((std::exchange(announced_, true) && brief_) || is_transient()) return;
         progress_.clear();
         print_lines(
             stderr,
@@ -211,6 +202,9 @@ class LiveStatus {
     }
 
   private:
+    // The screen then starts with the verdict, and has only the cause that the report chooses.
+    [[nodiscard]] bool is_transient() const { return brief_ && style_.redraw; }
+
     [[nodiscard]] std::string forecast(std::chrono::nanoseconds now) const {
         if (end_ <= now) return "";
         const auto seconds = std::chrono::ceil<std::chrono::seconds>(end_ - now).count();
@@ -443,10 +437,7 @@ int run(std::span<const std::string> all) {
     if (flags.given("quick")) plan->quick = quick;
     if (flags.given("keep-going")) plan->keep_going = keep_going;
     const bool chosen = !saved.empty() || flags.given("fs") || !names_no_file_system(config);
-    if (!chosen && defaults_to_posix(*plan)) {
-        plan->posix = true;
-        plan->file_systems.clear();
-    }
+    if (!chosen) durability::use_default_file_systems(*plan);
     const InterruptGuard guard;
     const HangupGuard hangup;
     raise_descriptor_limit();

@@ -14,6 +14,7 @@ promtact_library(durability UNIT verification/powercut/command
           explore/check_digest.cpp explore/stepped_stores.cpp machine/untested_files.cpp trial/long_run.cpp
           report/causes_text.cpp report/findings_report.cpp report/report.cpp report/saved_case.cpp report/summary.cpp
           trial/first_run.cpp trial/old_or_new.cpp trial/rig.cpp trial/executor.cpp trial/subject.cpp trial/trial.cpp
+          trial/outside_control.cpp
   DEPENDS promtact::base promtact::powercut promtact::sandbox
   PRIVATE promtact::netns promtact::posix Threads::Threads fmt::fmt)
 # Programs written for 0.2 and 0.3 may reach promtact::chaos through this target.

@@ -374,6 +374,14 @@ std::string to_json(const Plan& plan) {
     return json.finish();
 }
 
+void use_default_file_systems(Plan& plan) {
+    if (plan.states == 0U) return; // only sampled cuts are left
+    plan.posix = plan.linux_only = true;
+    // An image's entry point is the writer if there is a checker, and otherwise runs once.
+    if (!plan.command.empty() || (plan.writer.empty() && plan.checker.empty()))
+        plan.file_systems.clear();
+}
+
 Result<void> check_plan(const Plan& plan) {
     if (plan.test && (!plan.writer.empty() || !plan.setup.empty() || !plan.volumes.empty())) {
         return invalid(

@@ -183,10 +183,15 @@ class Search {
                                    (plan_.time && spent.time >= *plan_.time / 3));
     }
 
-    void show_progress(const Spent& spent) const {
+    // The default budget grows with the program's call sites, so it has no total.
+    void show_progress(const Budget& budget, const Spent& spent) const {
         const bool errors = spent.stage == Stage::errors;
-        options_.progress(
-            errors ? spent.errors : spent.states, errors ? "I/O errors" : "crash states");
+        std::string activity = errors ? "I/O errors" : "crash states";
+        if (plan_.states || (plan_.quick && !plan_.time)) {
+            const std::uint64_t total = errors ? budget.errors() : budget.states();
+            activity = "of at most " + std::to_string(total) + " " + activity;
+        }
+        options_.progress(errors ? spent.errors : spent.states, activity);
     }
 
     Step explore() {
@@ -221,7 +226,7 @@ class Search {
         if (stage == Stage::errors)
             PROMTACT_TRY(explorer_->add_access_faults(executors_[0], report_));
         const auto allows = [&](Lane lane, Depth depth) {
-            show_progress(spent);
+            show_progress(budget, spent);
             return !options_.interrupted() && !is_long_run_due(budget, spent) &&
                    budget.allows(spent, lane, depth);
         };
@@ -300,6 +305,7 @@ class Search {
         }
         for (const Observation& doubt : first_->doubts)
             if (!aims || doubt.seen == Seen::undecided) session_.note(doubt);
+        if (const auto doubt = explorer_->outside_control.doubt()) session_.note(*doubt);
         if (!complete && in_errors && !options_.interrupted()) {
             const std::string why = "I/O errors were tested only in part: " + obstacle_of(ending);
             report_.warnings.push_back(why);
@@ -368,6 +374,12 @@ class Search {
         }
     }
 
+    [[nodiscard]] std::string risk_text(const Finding& risk) const {
+        if (!plan_.survives.empty()) return hazard_text(risk) + " fails, because ";
+        return plan_.linux_only ? "POSIX permits a loss that ext4, XFS and btrfs do not: "
+                                : "--fs posix fails, because ";
+    }
+
     void warn_of_risks() {
         std::vector<std::string>& warnings = report_.warnings;
         report_.risks = std::exchange(report_.causes, {});
@@ -379,10 +391,7 @@ class Search {
                 continue;
             }
             named = named || risk.phase < Phase::after_failed_sync;
-            warnings.push_back(
-                (plan_.survives.empty() ? "--fs posix"
-                                        : std::string(to_string(*risk.hazards.begin()))) +
-                " fails, because " + risk.explanation + "; " + risk.remedy);
+            warnings.push_back(risk_text(risk) + risk.explanation + "; " + risk.remedy);
         }
         // The model has lost everything else, but without a checker nobody looks at attributes.
         const bool real = needs_real_failure(plan_);

@@ -230,8 +230,8 @@ TEST_F(PowercutSearch, ASampledCutGetsACauseOnTheFilesThatItChanged) {
     const std::string checks = "! grep -vxFf {data}/log {acks} && { test $(wc -l <starts) -le 2 || "
                                "xargs -I R test -s {data}/cached-R; }";
     expect(
-        {"--writer", writes, "--checker", checks, "--states", "1", "--share", ".", "--failed-syncs",
-         "false"},
+        {"--fs", "ext4", "--writer", writes, "--checker", checks, "--states", "1", "--share", ".",
+         "--failed-syncs", "false"},
         1,
         {"cuts          ", "write(\"cached-1\", 2 bytes at 0) was not durable",
          "confirmed  on ext4"});
@@ -244,7 +244,8 @@ TEST_F(PowercutSearch, ALostNameDoesNotExplainACutThatChangedOnlyContent) {
         "echo {run}; sleep 0.05";
     const std::string output = expect(
         {"--writer", writes, "--checker", "while read r; do grep -qx $r {data}/f || exit; done",
-         "--states", "1", "--cuts-per-disk", "1", "--cuts", "40", "--failed-syncs", "false"},
+         "--fs", "ext4", "--states", "1", "--cuts-per-disk", "1", "--cuts", "40", "--failed-syncs",
+         "false"},
         1, {"`f` went from "});
     EXPECT_THAT(output, Not(HasSubstr("\ncause ")));
 }
@@ -254,7 +255,7 @@ TEST_F(PowercutSearch, AFailureAfterSigkillGetsACause) {
     expect(
         {"--writer",
          "cd {data}; :>dirty; echo a; test $(stat -fc %T .) = ext2/ext3 && sleep 99; rm dirty",
-         "--checker", "test ! -e {data}/dirty"},
+         "--checker", "test ! -e {data}/dirty", "--fs", "ext4"},
         1,
         {"after SIGKILL alone", "the crash fell between create(\"dirty\") and unlink(\"dirty\")"});
 }
@@ -312,7 +313,7 @@ TEST_F(PowercutSearch, NamesACallThatTheRecorderLacks) {
     expect(
         {"--writer",
          "test $(stat -fc %T {data}) = ext2/ext3 || { echo oops >&2; exit 1; }; " + saves(safely),
-         "--checker", all_there, "--cuts", "1"},
+         "--checker", all_there, "--cuts", "1", "--fs", "ext4"},
         0,
         {"not aimed with a recording: the writer exited with code 1 before any crash\n  | oops\n"});
 }
@@ -336,8 +337,9 @@ TEST_F(PowercutSearch, BufferedLinesAreNoPass) {
                                  "printf {run}-; for i in $(seq 20); do sync .; done";
     expect(posix(buffered, all_there, {"--states", "5"}), 1, {"vacuous: ", "must flush each line"});
     expect(
-        {"--writer", buffered, "--checker", all_there, "--states", "5", "--cuts", "3"}, 1,
-        {"vacuous: ", "must flush each line"});
+        {"--writer", buffered, "--checker", all_there, "--states", "5", "--cuts", "3", "--fs",
+         "ext4"},
+        1, {"vacuous: ", "must flush each line"});
 }
 
 TEST_F(PowercutSearch, ChecksGitCommitWithAChecker) {
@@ -419,7 +421,7 @@ TEST_F(PowercutSearch, ListsDistinctCausesOnRequest) {
 TEST_F(PowercutSearch, ARealFileSystemIsCutWhereTheRecordingSays) {
     const std::string rarely = "echo x >$f; if test $i = 30; then sync .; else sync $f .; fi";
     expect(
-        {"--writer", saves(rarely, 40), "--checker", all_there, "--cuts", "1"}, 1,
+        {"--writer", saves(rarely, 40), "--checker", all_there, "--fs", "ext4", "--cuts", "1"}, 1,
         {"fail: the checker exited with code 1 after a power cut",
          "write(\"1-30\", 2 bytes at 0) was not durable", "confirmed  on ext4",
          "`1-30` went from 2 to 0 bytes"});
@@ -427,7 +429,8 @@ TEST_F(PowercutSearch, ARealFileSystemIsCutWhereTheRecordingSays) {
 }
 
 TEST_F(PowercutSearch, APassOnARealFileSystemWarnsOfWhatWasNotSynced) {
-    const Words few{"--checker", all_there, "--cuts", "1", "--states", "20", "--writer"};
+    const Words few{"--fs", "ext4",     "--checker", all_there, "--cuts",
+                    "1",    "--states", "20",        "--writer"};
     const auto with = [&](const std::string& writes) {
         Words words = few;
         words.push_back(writes);
@@ -451,7 +454,7 @@ TEST_F(PowercutSearch, AnIgnoredSyncErrorFailsOnExt4) {
                          const Words& phrases) {
         return expect(
             {"--writer", saves(save), "--checker", all_there, "--cuts", "1", "--states", "5",
-             "--failed-syncs", failed_syncs},
+             "--fs", "ext4", "--failed-syncs", failed_syncs},
             code, phrases);
     };
     const std::string ignoring = "echo x >$f; sync $f || true; sync .";

@@ -34,9 +34,9 @@ Verdict verdict_for(Seen seen) {
     return Verdict::pass;
 }
 
-bool any_is_chosen(const Plan& plan, const std::set<Hazard>& hazards) {
-    return plan.survives.empty() ||
-           std::ranges::find_first_of(hazards, plan.survives) != hazards.end();
+bool is_required(const Plan& plan, Hazard hazard) {
+    if (!plan.survives.empty()) return plan.survives.contains(hazard);
+    return hazard != Hazard::posix || !plan.linux_only;
 }
 
 void add_causes(const Plan& plan, Hazard hazard, const Report& report, HazardRow& row) {
@@ -97,12 +97,12 @@ std::string reason_of_pass(const Plan& plan, const Report& report) {
     if (!report.accepted.empty()) return "only accepted causes were found";
     if (!plan.survives.empty())
         return "the program survived " + strings::joined(names_of(plan.survives));
+    if (plan.posix) return "the data was intact after every crash and error that was tried";
     if (report.cuts > 0) {
         return std::string("the checker accepted the data after every cut") +
                (report.cuts < 200 ? ". A bug in a narrow window needs --cuts 200 or more" : "");
     }
-    return plan.posix ? "every crash state that was checked was accepted"
-                      : "no real file system showed a failure";
+    return "no real file system showed a failure";
 }
 
 } // namespace
@@ -113,13 +113,16 @@ std::set<Hazard> including(Hazard hazard) {
 }
 
 bool is_wanted(const Plan& plan, Hazard hazard) {
-    return any_is_chosen(plan, including(hazard));
+    const std::set<Hazard> rows = including(hazard);
+    return plan.survives.empty() || std::ranges::find_first_of(rows, plan.survives) != rows.end();
 }
 
 bool fails_the_run(const Plan& plan, const Finding& cause) {
     if (cause.harm == Harm::leftover) return false;
-    return needs_real_failure(plan) ? cause.self_inflicted || !cause.confirmed_on.empty()
-                                    : any_is_chosen(plan, cause.hazards);
+    if (needs_real_failure(plan)) return cause.self_inflicted || !cause.confirmed_on.empty();
+    // The cause of a saved state has no hazard.
+    return (cause.hazards.empty() && plan.survives.empty()) ||
+           std::ranges::any_of(cause.hazards, [&](Hazard one) { return is_required(plan, one); });
 }
 
 bool any_loss_counts(const Plan& plan, const Report& report) {
@@ -133,7 +136,7 @@ Report decide(const Plan& plan, Report report, const Evidence& evidence) {
         HazardRow& row = report.hazards[row_of(hazard)] = row_for(plan, hazard, report, evidence);
         row.chosen = plan.survives.contains(hazard);
         const bool needed =
-            row.chosen || (plan.posix && plan.survives.empty() && !row.reason.empty() &&
+            row.chosen || (plan.posix && is_required(plan, hazard) && !row.reason.empty() &&
                            !lacks_only_read_faults(hazard, evidence));
         if (needed && row.status != Status::survived) untested.push_back(hazard);
     }

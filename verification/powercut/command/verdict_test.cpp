@@ -43,6 +43,20 @@ TEST(PowercutVerdict, ACauseFailsEachRowThatCanLeaveItsStateAndOnlyChosenRowsCou
     }
 }
 
+TEST(PowercutVerdict, ByDefaultEveryLossOnLinuxFailsForAWriterAndACommandAlike) {
+    for (Plan plan : {Plan{.writer = {"w"}, .checker = {"c"}}, Plan{.command = {"c"}}}) {
+        use_default_file_systems(plan);
+        for (const Hazard hazard : all_hazards) {
+            const Report result = decide(plan, {.causes = {cause(hazard)}}, tested());
+            const bool portability = hazard == Hazard::posix;
+            EXPECT_EQ(result.verdict, portability ? Verdict::pass : Verdict::fail);
+            EXPECT_EQ(result.hazards[row_of(hazard)].warning, portability);
+        }
+        plan.survives = {Hazard::posix};
+        EXPECT_EQ(decided(plan, {.causes = {cause(Hazard::posix)}}, tested()), "fail SSSSF");
+    }
+}
+
 TEST(PowercutVerdict, WhatWasNotTestedIsNoPass) {
     EXPECT_EQ(decided({}, {}, {}), "vacuous -----");
     EXPECT_EQ(decided({}, {.cuts = 1}, {}), "pass --S--");

@@ -137,7 +137,9 @@ std::string error_remedy(const Model& model, const Cause& cause, const std::stri
             return "report the error, and leave out " + call_text(model, cause.witness) +
                    "; keep the old data until its replacement is durable";
         }
-        if (op.error == 0) return "write exactly the bytes that are left, or report an error";
+        if (op.error == 0)
+            return "check how much was written, and write exactly the bytes that are left or "
+                   "report an error";
         // A library such as libuv tries the rest, and then returns the short count.
         if (cause.culprit != model.first_error()) {
             return "check the count as well as the error, and finish or remove a partial write "
@@ -175,6 +177,16 @@ rewrite_remedy(const Model& model, const Cause& cause, const std::string& acknow
         "before {2}",
         in_quotes(path), parent_text(path),
         overtaken ? call_text(model, cause.witness) : acknowledging);
+}
+
+// A program may rightly empty a file once its copy is durable. If it has overlooked that a write to
+// the copy failed, that is the bug.
+bool needs_no_truncation(const Model& model, const Cause& cause) {
+    if (cause.emptied == never) return false;
+    if (cause.kind != CauseKind::io_error) return cause.kind < CauseKind::failed_sync;
+    const Op& failed = model.op(cause.culprit);
+    return failed.attempt == Call::write &&
+           (cause.emptied < cause.culprit || model.op(cause.emptied).inode == failed.inode);
 }
 
 // The latest write to the file between the previous acknowledgement and `end`, or `never`.
@@ -357,10 +369,7 @@ std::string remedy(const Model& model, const Cause& cause) {
         return "write, flush and sync before " + acknowledging +
                "; or the writer's output is not what the checker expects";
     }
-    if (cause.emptied != never &&
-        (cause.kind < CauseKind::failed_sync ||
-         (cause.kind == CauseKind::io_error && model.op(cause.culprit).attempt == Call::write)))
-        return rewrite_remedy(model, cause, acknowledging);
+    if (needs_no_truncation(model, cause)) return rewrite_remedy(model, cause, acknowledging);
     if (std::string flush = flush_remedy(model, cause, acknowledging); !flush.empty()) return flush;
     const std::string file = in_quotes(model.path(model.facts(cause.culprit).path));
     if (cause.kind == CauseKind::not_atomic) {

@@ -20,6 +20,8 @@ promtact_script_test(PowercutAnswers.Short KERNEL TIMEOUT 900 LABELS kernel dura
   COMMAND python3 -B verification/powercut/tests/answers_test.py "$<TARGET_FILE:promtact>" Short)
 promtact_script_test(PowercutAnswers.LongRuns KERNEL TIMEOUT 1800 LABELS slow durability
   COMMAND python3 -B verification/powercut/tests/answers_test.py "$<TARGET_FILE:promtact>" LongRuns Reuse)
+promtact_script_test(PowercutDefaults.Command KERNEL TIMEOUT 900 LABELS kernel durability
+  COMMAND python3 -B verification/powercut/tests/defaults_test.py "$<TARGET_FILE:promtact>")
 promtact_script_test(PowercutTriage.Command KERNEL TIMEOUT 900 LABELS kernel durability
   COMMAND python3 -B verification/powercut/tests/triage_test.py "$<TARGET_FILE:promtact>")
 promtact_script_test(PowercutErrors.Command KERNEL TIMEOUT 900 LABELS kernel durability

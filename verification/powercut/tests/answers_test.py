@@ -138,6 +138,7 @@ class Short(Case):
     def test_a_terminal_gets_the_first_cause_in_15_lines(self):
         lines = self.on_terminal(1, *self.SED)
         self.assertLessEqual(len(lines), 15, lines)
+        self.assertRegex(lines[0], "^fail: ")
         self.assertRegex("\n".join(lines), "(?s)\ncause .*\nharm .*\nsource .*\nremedy .*"
                          "\nconfirmed .*1 more cause.*\nnext .*--recheck .*\nresult: fail$")
         self.assertNotIn("no bug", "".join(lines))
@@ -275,7 +276,7 @@ class LongRuns(Case):
     def test_a_default_budget_fails_each_late_call_site(self):
         self.build("compacting")
         store = "./compacting {data} 4096"
-        report = self.report(1, "--cuts", "1", "--cuts-per-disk", "1",
+        report = self.report(1, "--fs", "ext4", "--cuts", "1", "--cuts-per-disk", "1",
                              "--writer", store + " late-sites", "--checker", store)
         self.assertEqual(report["causes"][0]["source"]["function"], "append_at_depth")
 

@@ -13,6 +13,7 @@ from pathlib import Path
 from powercut_case import PROMTACT, PowercutCase, main
 
 MODEL = ("--fs", "posix", "--confirm", "none")
+EXT4 = ("--fs", "ext4")
 SED = "sed -i s/old/new/ f"
 # Replaces its database with a copy at each start, and then logs in many different situations.
 RESTORING_STORE = """
@@ -86,7 +87,7 @@ def entries(report, key="causes"):
 def indexed_store(on_error, first_check=""):
     """Creates a table and names it in an index. Runs `on_error` if the index's sync fails."""
     return ("--setup", ":>{data}/index; sync -f {data}", "--cuts", "1", "--io-errors", "false",
-            "--writer", "set -e; cd {data}; :>t{run}; sync .; echo t{run} >>index;"
+            *EXT4, "--writer", "set -e; cd {data}; :>t{run}; sync .; echo t{run} >>index;"
             " sync -d index || { " + on_error + " exit 1; }; echo t{run}",
             "--checker", "cd {data}; " + first_check + " ls $(grep -ao 't[0-9]*' index) && "
             "! grep -ao 't[0-9]*' index | grep -vxFf - {acks}")
@@ -113,7 +114,7 @@ class Causes(PowercutCase):
                                  ("goes-on", "io_error", "short"),
                                  ("trusts-cache", "trusted_cache", "EIO")):
             with self.subTest(bug):
-                report = self.powercut("fail", *self.journal(bug), "--states", "10")
+                report = self.powercut("fail", *self.journal(bug), *EXT4, "--states", "10")
                 cause = report["causes"][0]
                 self.assertEqual([cause[key] for key in ("kind", "error", "file", "confirmed_on")],
                                  [kind, error, "journal", ["ext4"]])
@@ -159,13 +160,13 @@ class Causes(PowercutCase):
         self.powercut("fail", "--recheck", report["failure"]["directory"])
         self.assertEqual(entries(search("fail", "slow")), entries(report))
         search("pass", "careful")
-        real = search("fail", "careless", ("--cuts", "1"))
+        real = search("fail", "careless", (*EXT4, "--cuts", "1"))
         self.assertEqual(entries(real), entries(report))
         self.assertEqual(real["causes"][0]["confirmed_on"], ["ext4"])
         search("pass", "careful", ("--cuts", "1"))
 
     def test_20_states_span_the_first_start_and_an_append_behind_a_torn_record(self):
-        report = self.powercut("fail", *self.journal("keeps-tail"), "--states", "20",
+        report = self.powercut("fail", *self.journal("keeps-tail"), *EXT4, "--states", "20",
                                "--failed-syncs", "false")
         cause = report["causes"][0]
         self.assertEqual((cause["kind"], cause["after_restart"], cause["confirmed_on"]),
@@ -209,7 +210,7 @@ class Causes(PowercutCase):
     def test_an_ignored_sync_error_fails_on_ext4_although_its_first_zeros_are_valid(self):
         (self.work / "store").write_text(COUNTING_STORE)
         flags = ("--setup", "head -c 100 /dev/zero >{data}/n", "--cuts", "1", "--states", "5",
-                 "--io-errors", "false", "--checker",
+                 *EXT4, "--io-errors", "false", "--checker",
                  "[ $(wc -c <{data}/n) = 100 ] && [ 0$(tr -d '\\0' <{data}/n) -ge 0$(tail -n1) ]")
         for words in ("1 true 1", "0 true 4"):
             with self.subTest(words):
@@ -274,7 +275,7 @@ class Causes(PowercutCase):
 
     def test_a_window_that_only_a_replayed_cut_meets_is_a_cause(self):
         report = self.powercut(
-            "fail", "--states", "1", "--failed-syncs", "false", "--setup",
+            "fail", *EXT4, "--states", "1", "--failed-syncs", "false", "--setup",
             ":>{data}/log; sync -f {data}", "--checker", "cd {data}; [ -f log ] && "
             "! grep -avxFf log {acks}", "--writer",
             "set -e; cd {data}; for n in 1 2 3 4 5 6; do printf '\\n{run}-%s\\n' $n >>log; "

@@ -71,7 +71,7 @@ class Hazards(PowercutCase):
         self.assertTrue(any(gap["calls"] for gap in report["not_reached"]))
         for name in ("r.html", "r.xml"):
             self.assertRegex((self.work / name).read_text(),
-                             "(?s)>kill +survived.*\nposix +survived.*\nnot reached ")
+                             "(?s)\nkill +survived.*\nposix +survived.*\nnot reached ")
 
     def test_a_fault_of_the_first_start_is_milder_and_hides_none_of_a_reopening(self):
         report = self.powercut("fail", *MODEL, "--failed-syncs", "false", *store(

@@ -133,7 +133,7 @@ class Errors(unittest.TestCase):
     def test_a_failed_read_is_not_the_end_of_the_log(self):
         for words, harm in (("careless-start", "truncate"), ("careless-compaction", "rename")):
             with self.subTest(words):
-                cause = self.log(words, "--cuts", "1")[0]
+                cause = self.log(words, "--fs", "ext4", "--cuts", "1")[0]
                 self.assert_real(cause, "read", "EIO")
                 self.assertIn("was followed by " + harm, cause["explanation"])
                 again = subprocess.run(

@@ -16,6 +16,7 @@ from script_fixture import PROMTACT, Case, main, make_root  # noqa: E402
 POSIX = ("--fs", "posix", "--confirm", "none", "--states", "100", "--jobs", "2")
 CUTS = ("--fs", "ext4", "--states", "0", "--load", "10ms", "--cuts", "4")
 NAMED = "the program wrote outside {data}"
+NEEDED = "vacuous: the checker fails without files that " + NAMED
 STORED = "while read k; do [ -s {data}/$k ] || exit 1; done"
 
 
@@ -47,19 +48,19 @@ class Outside(Case):
             for path in (name, f"/tmp/{name}", f"/var/lib/{name}", f"link/{name}"):
                 real = (self.home / path).resolve()
                 self.addCleanup(real.unlink, missing_ok=True)
-                self.cut(store(path) + POSIX + ("--setup", f"ls {other}"), 0, NAMED, str(real))
+                self.cut(store(path) + POSIX + ("--setup", f"ls {other}"), 1, NEEDED, str(real))
                 self.assertFalse(real.exists())
 
     def test_a_catalogue_is_seen_after_a_temporary_file_has_come_and_gone(self) -> None:
         flag, steps, *checker = store("list")
-        self.cut((flag, ":>scratch; rm scratch; sleep .05; " + steps, *checker, *POSIX), 0, NAMED)
+        self.cut((flag, ":>scratch; rm scratch; sleep .05; " + steps, *checker, *POSIX), 1, NEEDED)
         # The catalogue takes the inode that the setup's file has freed.
         self.cut(("--setup", ":>scratch", flag, "rm -f scratch; " + steps, *checker, *POSIX),
-                 0, NAMED)
+                 1, NEEDED)
 
     def test_every_report_names_it_on_a_real_file_system(self) -> None:
         reports = ("--json", "--html", "r.html", "--junit", "r.xml", "--cuts", "4", "--states", "9")
-        output = self.cut(store("list") + reports, 0)
+        output = self.cut(store("list") + ("--fs", "ext4") + reports, 1, NEEDED[9:])
         path = str(self.home.resolve() / "list")
         self.assertEqual(json.loads(output[output.index("{\n"):])["outside_files"], [path])
         for name in ("r.html", "r.xml"):
@@ -113,7 +114,7 @@ class Outside(Case):
     def test_a_journal_that_exists_only_during_the_command(self) -> None:
         self.cut(POSIX + ("--setup", "echo old >f", "--checker", "[ -e undo ] || grep . {data}/f",
                           "--", "sh", "-ec", ":>undo; echo new >{data}/f; sync {data}/f; rm undo"),
-                 0, "/undo")
+                 1, NEEDED, "/undo")
 
     def test_a_mapped_catalogue_is_never_blamed(self) -> None:
         program = ("import mmap, os, time; m = mmap.mmap(os.open('flag', 2), 0); m[0];"
@@ -122,7 +123,7 @@ class Outside(Case):
         for size in (9, 4 << 20):
             self.cut(POSIX + ("--setup", f"echo old >{{data}}/f; truncate -s {size} flag",
                               "--checker", "head -c1 flag | grep -q 1 || grep [on] {data}/f",
-                              "--", sys.executable, "-Sc", program), 0)
+                              "--", sys.executable, "-Sc", program), 1, "vacuous: ")
 
     def test_every_run_finds_the_users_files_and_none_changes_them(self) -> None:
         for name in ("notes", "gone", "moved/a", "emptied/a"):
@@ -134,7 +135,8 @@ class Outside(Case):
         checker = ("set -e; echo checked >>notes; [ $(grep -c checked notes) = 1 ];"
                    "read done || exit 0; [ $(grep -c ran notes) = 1 ]; [ -s there/a ];"
                    "[ ! -e gone -a ! -e moved -a ! -e emptied/a ]; grep new {data}/f")
-        self.cut(POSIX + ("--checker", checker, "--", "sh", "-ec", command), 0, "1 of 1 were made")
+        self.cut(POSIX + ("--checker", checker, "--", "sh", "-ec", command), 1, NEEDED,
+                 "1 of 1 were made")
         self.assertEqual(sorted(self.home.rglob("*")), before)
         self.assertEqual((self.home / "notes").read_text(), "mine\n")
 
@@ -156,16 +158,16 @@ class Outside(Case):
     def test_a_root_keeps_its_catalogue_but_not_its_run_directory(self) -> None:
         make_root(self.home / "root", "1")
         *words, checker = store("/etc/list")
-        for where in (POSIX, CUTS):
+        for where, code in ((POSIX, 1), (CUTS, 0)):
             self.cut((*words, "[ ! -e /run/up ] || exit 3; :>/run/up; " + checker, *where,
-                      "--root", "root"), 0, "not tested: /etc/list. ")
+                      "--root", "root"), code, "not tested: /etc/list. ", NEEDED * code)
         self.assertFalse((self.home / "root/etc/list").exists())
 
     def test_in_a_user_namespace(self) -> None:
         unshare = ("unshare", "-Urmpfn", "--mount-proc")
         if not shutil.which("unshare") or subprocess.run([*unshare, "true"]).returncode != 0:
             self.skipTest("needs user namespaces")
-        self.cut(store("list") + POSIX, 0, NAMED, under=unshare)
+        self.cut(store("list") + POSIX, 1, NEEDED, under=unshare)
         self.assertFalse((self.home / "list").exists())
 
     def test_commands_inherit_the_umask_and_no_signal_state_or_descriptor(self) -> None:

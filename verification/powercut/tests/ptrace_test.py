@@ -222,8 +222,8 @@ class HostFiles(Traced):
         checker = (f"! read x || {{ grep -q new f && grep -q hi {name}/got && "
                    "[ $(echo $(ls -A ~ ~/dir | grep -v /) $(cat ~/kept) | tr ' ' ,) = "
                    "dir,kept,old,new ]; }")
-        self.expect(0, *ONCE, "--checker", checker, "--", "sh", "-ec", f"({scratch}); {SAVE}",
-                    says="wrote outside {data}")
+        self.expect(1, *ONCE, "--checker", checker, "--", "sh", "-ec", f"({scratch}); {SAVE}",
+                    says="vacuous: the checker fails without files")
         self.assertFalse(os.path.exists(name))
         self.assertEqual(self.as_user("cat gone kept dir/f"), "old\nold\n")
 

@@ -93,7 +93,7 @@ class Rootless(OrdinaryUser):
         correct = store("sync {data}/$k {data}; ls /run/service >outside")
         self.expect(self.as_user(*correct), 0, ALONE)
         self.assertFalse((self.home / "outside").exists())
-        self.expect(self.as_user("--json", *store("sync {data}/$k")), 1, ALONE, "unsynced_name")
+        self.expect(self.as_user("--json", *store("sync {data}")), 1, ALONE, "unsynced_data")
         self.expect(self.as_user("--recheck", "powercut-out/failure-1"), 1, "on the saved state")
 
     def test_root_does_not_change_what_a_program_survives(self) -> None:
@@ -104,9 +104,10 @@ class Rootless(OrdinaryUser):
 
     def test_a_command_gets_the_model_also_as_root_with_a_file_of_settings(self) -> None:
         (self.home / "c.json").write_text("{}")
-        words = ("-c", "c.json", "--", "sh", "-ec", "echo new >t; sync t; mv t f; sync f")
-        self.expect(self.as_user(*words), 1)
-        self.finish(self.start("powercut", "--out", "of-root", *words), 1, "fail: ")
+        for sync, code, phrase in ((":", 1, "fail: "), ("sync f", 0, "POSIX permits a loss")):
+            words = ("-c", "c.json", "--", "sh", "-ec", "echo new >t; sync t; mv t f; " + sync)
+            self.expect(self.as_user(*words), code, phrase)
+            self.finish(self.start("powercut", "--out", "of-root", *words), code, phrase)
 
     def test_a_real_file_system_is_denied(self) -> None:
         (self.home / "p.json").write_text(

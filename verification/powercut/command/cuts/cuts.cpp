@@ -258,7 +258,9 @@ class Cutter {
         ++report_.by_file_system[static_cast<std::size_t>(facts.file_system)];
         if (effect.kept_bytes < effect.unflushed_bytes) ++report_.lossy_cuts;
         if (effect.torn_writes > 0) ++report_.torn_cuts;
-        sampler_.options.progress(report_.cuts, to_string(facts.file_system));
+        sampler_.options.progress(
+            report_.cuts, "of " + std::to_string(sampler_.plan.cuts) + " cuts, on " +
+                              std::string(to_string(facts.file_system)));
         return {};
     }
 

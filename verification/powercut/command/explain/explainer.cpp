@@ -400,6 +400,7 @@ bool Explainer::is_repeat(Signature signature, const posix::Cause& cause, Findin
 
 void Explainer::announce(const Finding& finding) const {
     if (!session_.options.found || subject_.focus || session_.failed()) return;
+    if (!needs_real_failure(plan_) && !fails_the_run(plan_, finding)) return;
     const auto same = [&](const Finding& known) { return is_same_fault(known, finding); };
     if (std::ranges::none_of(report_.causes, same)) session_.options.found(finding);
 }

@@ -46,7 +46,8 @@ void count_group(const Group& group, StateCounts& counts) {
 } // namespace
 
 Explorer::Explorer(const Subject& subject, const FirstRun& first, const Repairs& repairs)
-    : subject_(subject), first_(first), repairs_(repairs), schedule_(subject.plan.seed) {
+    : outside_control(subject), subject_(subject), first_(first), repairs_(repairs),
+      schedule_(subject.plan.seed) {
     schedule_.add(states_of(subject, *first.scenario));
     if (first.reopening) schedule_.add(states_of(subject, *first.reopening));
     schedule_.add(faults_of(subject, first));
@@ -289,6 +290,7 @@ Result<bool> Explorer::survives(Executor& executor, const Turn& turn, FailingSta
     const bool wanted =
         restart || (failing.check == Check::checker && recoveries_.size() < recordings_max);
     lock.unlock();
+    PROMTACT_TRY(outside_control.test(executor, failing, lines));
     if (!wanted || !can_keep || std::ranges::none_of(checked.recording.ops, &posix::Op::mutates))
         return true;
     std::list<Scenario> recovery;

@@ -15,6 +15,7 @@
 #include "explore/check_digest_internal.hpp"
 #include "explore/repairs_internal.hpp"
 #include "explore/tasks_internal.hpp"
+#include "trial/outside_control_internal.hpp"
 
 namespace promtact::durability {
 
@@ -42,6 +43,7 @@ class Explorer {
     /// Executor::first_limit for the checks of single states, and for those after a fault.
     std::optional<std::chrono::nanoseconds> state_limit{};
     std::optional<std::chrono::nanoseconds> fault_limit{};
+    OutsideControl outside_control;
 
   private:
     using Turn = Schedule::Turn;

@@ -224,6 +224,7 @@ record_fault(Executor& executor, const Subject& subject, const FirstRun& first, 
     enough.lines_after_error = lines_after_error(base.model);
     posix::RecordOptions options = options_for(fault, survey);
     allow_long_run(base, options, enough);
+    executor.usual_answer = first.answer_time;
     Backend& backend = executor.backend();
     const bool reopens = base.parent != nullptr;
     // After a failed sync of a directory, the file system needs a new backend.

@@ -48,8 +48,7 @@ bool is_in_tagged_cache(
 
 } // namespace
 
-void warn_of_untested_files(const Plan& plan, Report& report) {
-    const std::set<std::string> written(report.outside_files.begin(), report.outside_files.end());
+std::vector<std::string> untested_files(const Plan& plan, const std::set<std::string>& written) {
     std::vector<std::string> files;
     for (const std::string& path : written) {
         const auto below = written.lower_bound(path + "/");
@@ -60,13 +59,23 @@ void warn_of_untested_files(const Plan& plan, Report& report) {
             std::ranges::none_of(tool_caches, matches) && !is_in_tagged_cache(plan, written, path))
             files.push_back(path);
     }
+    return files;
+}
+
+std::string remedy_for_untested_files(const Plan& plan) {
+    if (plan.test) return "put them in the test's directory";
+    return plan.recorder == Recorder::ptrace ? "put them in {data}"
+                                             : "list their folders in --volumes";
+}
+
+void warn_of_untested_files(const Plan& plan, Report& report) {
+    const std::vector<std::string> files =
+        untested_files(plan, {report.outside_files.begin(), report.outside_files.end()});
     if (files.empty()) return;
-    const char* remedy = plan.test                             ? "put them in the test's directory"
-                         : report.recorder == Recorder::ptrace ? "put them in {data}"
-                                                               : "list their folders in --volumes";
     report.warnings.push_back(
         "the program wrote outside {data}, so these private copies were not tested: " +
-        summary_of(files) + ". To test them, " + remedy + "; to keep a log, list it in --share");
+        summary_of(files) + ". To test them, " + remedy_for_untested_files(plan) +
+        "; to keep a log, list it in --share");
 }
 
 } // namespace promtact::durability

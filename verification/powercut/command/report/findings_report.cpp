@@ -149,7 +149,7 @@ std::string recorded_text(const StateCounts& states) {
         strings::counted(states.lines, "acknowledgement"));
     if (states.long_run_lines > 0) {
         text += fmt::format(
-            "\nlong run      {} and {} KiB written, with {} checked in its new work",
+            "\nlong run      {} and {} KiB written, with {} checked in rare work",
             strings::counted(states.long_run_lines, "acknowledgement"),
             states.long_run_bytes / 1024, strings::counted(states.long_run_states, "state"));
     }
@@ -227,7 +227,7 @@ std::string skipped_text(const Report& report) {
     std::vector<std::string> parts;
     if (states.groups_checked < states.groups) {
         parts.push_back(fmt::format(
-            "{} of {} groups of states", states.groups - states.groups_checked, states.groups));
+            "{} of {} kinds of crash", states.groups - states.groups_checked, states.groups));
     } else if (states.checked < states.total) {
         parts.push_back(
             fmt::format("{} of {} states", states.total - states.checked, states.total));
@@ -332,16 +332,16 @@ std::string states_text(const StateCounts& states, bool brief) {
             states.errors_to_inject);
     }
     const std::string checked = fmt::format(
-        "states        {} of {} checked, covering {} of {} groups\n", states.checked, states.total,
-        states.groups_checked, states.groups);
+        "states        {} of {} checked, covering {} of {} kinds of crash\n", states.checked,
+        states.total, states.groups_checked, states.groups);
     std::string text = recorded_text(states) + (brief ? "" : turnover_text(states));
     if (states.total > 0) text += checked;
     if (brief) return text;
     if (!phases.empty()) text += "              " + strings::joined(phases) + "\n";
     if (states.reused_checks == 0) return text + syncs;
     return fmt::format(
-        "{}{}reused        {} of the checker, for the same files and lines\n", text, syncs,
-        strings::counted(states.reused_checks, "answer"));
+        "{}{}skipped       {} of files that the checker had already accepted\n", text, syncs,
+        strings::counted(states.reused_checks, "check"));
 }
 
 void write_search(JsonWriter& json, const Report& report) {

@@ -227,8 +227,12 @@ std::string to_text(const Report& report) {
     const std::string run = describe_run(report);
     const std::string verdict = fmt::format(
         "{}: {}\n{}", to_string(report.verdict), report.reason, quoted_output(report.output));
-    if (report.causes.empty() && !report.failure)
-        return hazards_text(report) + "\n" + run + verdict;
+    if (report.causes.empty() && !report.failure) {
+        const bool tested = std::ranges::any_of(report.hazards, [](const HazardRow& row) {
+            return row.checks > 0 || row.status != HazardRow::Status::not_tested;
+        });
+        return verdict + (tested ? "\n" + hazards_text(report) : "") + run;
+    }
     const std::string cut =
         report.failure ? (report.causes.empty() ? "" : "\n") + describe_failure(report) : "";
     const std::string rest =

@@ -19,6 +19,12 @@ constexpr std::chrono::seconds retry_pause_max(6);
 constexpr std::chrono::seconds retries_max(15);
 constexpr std::uint64_t patient_runs = 2;
 
+// A quick search sits through pauses of 1 s and 2 s after an error, until those add up. Its 40
+// errors then cost at most 27 s of waiting.
+constexpr std::chrono::milliseconds quick_wait(3500);
+constexpr std::chrono::seconds quick_waits_max(15);
+constexpr std::chrono::milliseconds quick_last_wait(200);
+
 } // namespace
 
 Executor::Executor(const Plan& plan, const RunOptions& options, std::unique_ptr<Backend> backend)
@@ -54,6 +60,10 @@ Result<void> Executor::conclude(Report& report, Evidence& evidence) const {
     if (silent_runs_ > 0) {
         warn("after an I/O error, the writer neither went on nor exited in time; what it would "
              "have done later was not tested");
+    }
+    if (ended_a_wait_) {
+        warn("--quick ended the program while it waited after an I/O error; its later retries "
+             "were not tested");
     }
     return backend_->conclude(report, evidence);
 }
@@ -96,10 +106,30 @@ void Executor::note_hang(Outcome& outcome) {
     has_hung = has_hung || (limit == plan_.timeout && outcome.role != Role::command);
 }
 
+bool Executor::stops_waiting(std::chrono::nanoseconds since_error) const {
+    return plan_.quick &&
+           since_error >
+               2 * usual_answer + (waited_ < quick_waits_max ? quick_wait : quick_last_wait);
+}
+
+void Executor::note_wait(std::chrono::nanoseconds since_error, bool ended) {
+    ended_a_wait_ = ended_a_wait_ || (ended && stops_waiting(since_error));
+    waited_ += std::max(since_error - 2 * usual_answer, {});
+}
+
 Result<Outcome> Executor::run(Role role, std::uint64_t run, std::string_view lines) {
     const auto began = backend_->now();
-    const auto late = [&] { return backend_->now() > began + limit_of(role); };
+    auto before_error = began;
+    const auto late = [&] {
+        const auto now = backend_->now();
+        if (role != Role::command || !backend_->status().fault_fired) before_error = now;
+        return now > began + limit_of(role) || stops_waiting(now - before_error);
+    };
     PROMTACT_TRY_ASSIGN(Outcome outcome, execute(role, run, lines, late));
+    if (role == Role::command) {
+        latest_answer = backend_->now() - began;
+        note_wait(backend_->now() - before_error, !outcome.code);
+    }
     if (!outcome.code) note_hang(outcome);
     if (outcome.code == 0 && role == Role::checker)
         slowest_ = std::max<std::chrono::nanoseconds>(slowest_, backend_->now() - began);
@@ -119,6 +149,7 @@ Result<Outcome> Executor::write(
     std::chrono::nanoseconds delay_before{}; // reading stacks must not cost the recording its lines
     std::pair<std::uint64_t, steady_clock::time_point> last_change;
     bool awaits_reaction = false;
+    std::chrono::nanoseconds reaction{};
     const auto stop = [&] {
         const posix::Status status = backend_->status();
         const steady_clock::time_point now = steady_clock::now();
@@ -138,10 +169,12 @@ Result<Outcome> Executor::write(
         if (!since) delay_before = backend_->stack_delay();
         if (!since && status.lines > lines_before) {
             since = now;
-            slowest_ = std::max<std::chrono::nanoseconds>(slowest_, backend_->now() - began);
+            latest_answer = backend_->now() - began;
+            slowest_ = std::max(slowest_, latest_answer);
         }
         if (!since) return backend_->now() > began + limit_of(Role::writer);
         if (status.lines > lines_before && std::exchange(awaits_reaction, false)) since = now;
+        if (awaits_reaction && stops_waiting(reaction = now - *since)) return true;
         // The status can show a fault or a line just before it counts the operation.
         const std::chrono::nanoseconds pause = now - std::max(last_change.second, *since);
         if (awaits_reaction && silent_runs_ < patient_runs)
@@ -156,7 +189,9 @@ Result<Outcome> Executor::write(
     static_cast<void>(
         backend_->lines()); // status() does not count those that are still in the pipe
     const posix::Status status = backend_->status();
-    if (awaits_reaction && !outcome.code && !status.ended) ++silent_runs_;
+    const bool silent = awaits_reaction && !outcome.code && !status.ended;
+    if (silent && !stops_waiting(reaction)) ++silent_runs_;
+    note_wait(reaction, silent);
     if (!outcome.code && status.lines == start.lines && status.fault_fired == start.fault_fired)
         note_hang(outcome);
     outcome.output = last_lines(log(Role::writer));

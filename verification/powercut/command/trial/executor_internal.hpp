@@ -92,6 +92,10 @@ class Executor {
     std::optional<std::chrono::nanoseconds> first_limit{};
     bool has_hung = false; // one of those has reached the plan's whole timeout
     std::uint64_t hasty_outcomes = 0;
+    /// How long the latest command ran, or the latest writer needed for its first line.
+    std::chrono::nanoseconds latest_answer{};
+    /// The same without a fault. A quick search waits only a little longer after an error.
+    std::chrono::nanoseconds usual_answer{};
     std::vector<std::string> environment{}; // further variables for the commands
     bool notes_reads = false;               // see Execution
 
@@ -101,6 +105,8 @@ class Executor {
         Role role, std::uint64_t run, std::string_view lines, const std::function<bool()>& stop);
     [[nodiscard]] std::chrono::nanoseconds limit_of(Role role) const;
     void note_hang(Outcome& outcome);
+    [[nodiscard]] bool stops_waiting(std::chrono::nanoseconds since_error) const;
+    void note_wait(std::chrono::nanoseconds since_error, bool ended);
 
     const Plan& plan_;
     const RunOptions& options_;
@@ -108,7 +114,9 @@ class Executor {
     OutsideHistory outside_{};
     std::chrono::nanoseconds slowest_{};
     bool repeatable_ = false;
-    std::uint64_t silent_runs_ = 0; // whose writer neither printed nor exited after an error
+    std::uint64_t silent_runs_ = 0;     // whose writer neither printed nor exited after an error
+    std::chrono::nanoseconds waited_{}; // after errors, beyond the usual time
+    bool ended_a_wait_ = false;
 };
 
 } // namespace promtact::durability

@@ -57,6 +57,7 @@ class FirstRunner {
             plan_.test             ? record_test()
             : subject_.runs_once() ? record_command()
                                    : record_writer(preview));
+        first_.answer_time = executor_.latest_answer;
         const posix::Model& model = first_.scenario->model;
         first_.scenario->outside = executor_.take_outside();
         outside_ = first_.scenario->outside.layers.at(model.size());

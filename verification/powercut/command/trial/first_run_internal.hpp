@@ -20,10 +20,11 @@ struct FirstRun {
     bool said_done = false;              // a test marked the start of its clean-up
     std::vector<Observation> doubts{};   // controls that did not hold
     bool sound = true; // the checker accepts the end, or else the last acknowledgement
-    std::optional<FailingState> failing{}; // the program fails although nothing was lost
-    std::set<std::string> discarded{};     // mapped files that the checker empties unread
-    std::set<posix::Inode> read{};         // by the checker, at the end of the recording
-    std::chrono::microseconds check_cpu{}; // of that check
+    std::optional<FailingState> failing{};  // the program fails although nothing was lost
+    std::set<std::string> discarded{};      // mapped files that the checker empties unread
+    std::set<posix::Inode> read{};          // by the checker, at the end of the recording
+    std::chrono::microseconds check_cpu{};  // of that check
+    std::chrono::nanoseconds answer_time{}; // Executor::latest_answer of the recording
 };
 
 /// Runs the setup, and notes in `subject` what it has left.

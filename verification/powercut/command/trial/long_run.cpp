@@ -114,21 +114,19 @@ record_long_run(Executor& executor, const Subject& subject, const FirstRun& firs
     OutsideHistory outside = executor.take_outside();
     const std::string lines = lines_of(recording->ops);
     LongRun run{count_lines(lines), written_bytes(*recording), !outcome.code};
-    // A store that is full or a checker that is slow must not be blamed on a crash.
-    if (outcome.failed() || lines.empty()) {
-        return without_long_run(
-            report, fmt::format(
-                        "{} after {} lines, without a crash",
-                        outcome.failed() ? outcome.symptom : "the writer ended", run.lines));
-    }
+    const std::string death = fmt::format(
+        "{} after {} lines, without any fault",
+        outcome.failed() ? outcome.symptom : "the writer ended", run.lines);
+    if (lines.empty()) return without_long_run(report, death);
     const auto cpu_before = cpu_of_children();
-    executor.timeout = plan.timeout / 4;
+    if (!outcome.failed()) executor.timeout = plan.timeout / 4;
     Result<Outcome> checked =
         ModelTrial(executor, recording->end(), outside.layers.at(recording->ops.size()))
             .run_checker(1, lines);
     executor.timeout = plan.timeout;
     PROMTACT_TRY_ASSIGN(run.at_end, std::move(checked));
     run.check_cpu = cpu_of_children() - cpu_before;
+    // A slow checker must not be blamed on a crash.
     if (run.at_end.stuck() || could_not_run(run.at_end.code)) {
         return without_long_run(
             report, fmt::format(
@@ -136,6 +134,9 @@ record_long_run(Executor& executor, const Subject& subject, const FirstRun& firs
                         run.at_end.stuck() ? "; raise --timeout" : ""));
     }
     if (!outside.is_sure(recording->ops.size())) run.at_end = {};
+    // A store that is full has kept its data, but every restart of it would fail.
+    if (outcome.failed() && !run.at_end.failed()) return without_long_run(report, death);
+    if (outcome.failed()) report.warnings.push_back(death + ", and the checker rejects its files");
     std::vector<bool> new_work = find_new_work(first.scenario->model.recording(), *recording);
     if (!run.at_end.failed()) drop_routine_end(*recording, new_work);
     if (!new_work.empty()) {

@@ -82,6 +82,9 @@ struct Plan {
     std::optional<Recorder> recorder{};
     /// Records a writer only briefly, and makes the default budget small.
     bool quick = false;
+    /// Without `survives`, a loss that only POSIX permits fails no run. A plan's file has no such
+    /// field; see use_default_file_systems().
+    bool linux_only = false;
 
     friend bool operator==(const Plan&, const Plan&) = default;
 };
@@ -97,6 +100,10 @@ Result<Plan> read_plan(std::string_view text, const std::filesystem::path& sourc
 Result<Plan> load_plan(const std::filesystem::path& path);
 /// The inverse of read_plan().
 std::string to_json(const Plan& plan);
+
+/// For a plan that names no file system. The model gives the verdict for ext4, XFS and btrfs, so
+/// that it is the same with and without root. A writer also gets sampled cuts on ext4.
+void use_default_file_systems(Plan& plan);
 
 /// Errors: invalid_argument if a command is missing or the fields contradict each other.
 Result<void> check_plan(const Plan& plan);

@@ -1,0 +1,100 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright the Promtact authors
+"""What a pass means with the default file systems: defaults_test.py PROMTACT."""
+
+import subprocess
+import sys
+
+from powercut_case import PROMTACT, PowercutCase, main
+
+FEW = ("--states", "30", "--cuts", "1", "--confirm", "none", "--failed-syncs", "false")
+PYTHON = f"{sys.executable} -IS"
+# It moves its log into a snapshot safely, except that it ignores a short write.
+MOVE = """import os
+copy = os.open("tmp", os.O_WRONLY | os.O_CREAT)
+os.write(copy, open("log", "rb").read())
+os.fsync(copy)
+os.rename("tmp", "snapshot")
+os.fsync(os.open(".", os.O_RDONLY))
+os.truncate("log", 0)
+os.fsync(os.open("log", os.O_RDONLY))
+open("log", "ab", buffering=0).write(b"next")
+"""
+# It dies after more lines than the main recording has.
+DIES = """import os, sys
+log = os.open(sys.argv[1] + "/log", os.O_WRONLY | os.O_APPEND)
+for number in range(10100):
+    os.write(log, b"%d\\n" % number)
+    print(number, flush=True)
+if sys.argv[2] == "empties":
+    os.ftruncate(log, 0)
+os._exit(3)
+"""
+
+
+class Defaults(PowercutCase):
+    def test_a_loss_that_only_btrfs_shows_fails_and_one_that_only_posix_permits_warns(self):
+        def run(verdict, sync, *flags):
+            return self.powercut(
+                verdict, *FEW, *flags, "--setup", "cd {data}; mkdir d; echo 0 >d/f; :>log",
+                "--checker", "[ $(cat {data}/d/f) -ge 0$(tail -n 1) ]", "--cuts-per-disk", "1",
+                "--writer", "set -e; cd {data}; for n in 1 2; do echo $n >d/t; sync d/t; "
+                f"mv d/t d/f; echo $n >>log; sync {sync}; echo $n; done")
+
+        self.assertEqual(run("fail", "log")["causes"][0]["hazard"], "power-cut")
+        run("pass", "log", "--fs", "ext4")
+        report = run("pass", "d/f")
+        self.assertEqual(([risk["hazard"] for risk in report["risks"]], report["cuts"]),
+                         (["posix"], 1))
+        run("fail", "d/f", "--survives", "posix")
+        run("fail", "d/f", "--fs", "posix")
+
+    def test_a_checker_may_need_the_setups_files_outside_but_not_the_writers(self):
+        def run(verdict, recorder, needs):
+            return self.powercut(
+                verdict, *FEW, "--recorder", recorder, "--setup", ":>settings", "--writer",
+                "set -e; for k in {run}a {run}b; do echo v >value-$k; echo $k >>log; "
+                ":>{data}/$k; sync {data}; echo $k; done", "--checker",
+                f"cat log; while read k; do [ -e {{data}}/$k -a -e {needs} ] || exit 1; done")
+
+        for recorder in ("fuse", "ptrace"):
+            run("pass", recorder, "settings")
+            self.assertIn(f"{self.work}/value-1a", run("vacuous", recorder, "value-$k")["reason"])
+
+    def test_what_a_writer_leaves_when_it_dies_in_the_long_run_is_checked(self):
+        (self.work / "store.py").write_text(DIES)
+        for verdict, end, warning in (("fail", "empties", "the checker rejects its files"),
+                                      ("pass", "keeps", "later work was not tested")):
+            report = self.powercut(
+                verdict, *FEW[2:], "--states", "200", "--survives", "kill", "--cuts-per-disk", "1",
+                "--setup", ":>{data}/log", "--checker", "! grep -avxFf {data}/log {acks}",
+                "--writer", f"{PYTHON} store.py {{data}} {end}")
+            self.assertIn("exited with code 3 after 10100 lines", str(report["warnings"]))
+            self.assertIn(warning, str(report["warnings"]))
+
+    def test_the_remedy_for_an_ignored_short_write_is_to_check_the_count(self):
+        report = self.powercut(
+            "fail", "--confirm", "none", "--survives", "full-disk", "--setup", "seq 3000 >log",
+            "--checker", "grep -qsx 3000 log snapshot", "--", *PYTHON.split(), "-c", MOVE)
+        self.assertRegex(report["causes"][0]["remedy"], "^check how much was written")
+
+    def test_quick_ends_a_long_backoff_and_shows_a_total(self):
+        # Without the limit, these errors would outlast this test's own timeout.
+        done = subprocess.run(
+            [PROMTACT, "powercut", "--quick", "--timeout", "10m", "--survives", "full-disk",
+             "--setup", "echo old >f", "--", "sh", "-c",
+             "until echo new >t && sync t && mv t f && sync .; do sleep 3000; done"],
+            cwd=self.work, capture_output=True, text=True, check=False)
+        self.assertRegex(done.stdout, "(?s)^pass: .*--quick ended the program.*\nresult: pass\n$")
+        self.assertRegex(done.stderr, r"powercut \d+ of at most 40 I/O errors")
+
+    def test_quick_ends_the_backoff_of_a_writer(self):
+        report = self.powercut(
+            "pass", "--quick", "--survives", "full-disk", "--cuts-per-disk", "1", "--checker",
+            "! read line || [ -e {data}/f ]", "--writer",
+            "until touch {data}/f && sync {data}; do sleep 3000; done; echo f")
+        self.assertIn("--quick ended the program", str(report["warnings"]))
+
+
+if __name__ == "__main__":
+    main()
