@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <array>
+#include <charconv>
 
 #include <promtact/base/assert.hpp>
 #include <promtact/base/bytes.hpp>
@@ -86,6 +87,35 @@ void read_line(const JsonValue& value, ObjectReader& object, ExportItem& item, s
     }
 }
 
+template <class Number>
+bool take_number(std::string_view& rest, std::string_view before, Number& number) {
+    if (!rest.starts_with(before)) return false;
+    rest.remove_prefix(before.size());
+    const auto [end, error] = std::from_chars(rest.data(), rest.data() + rest.size(), number);
+    const auto digits = static_cast<std::size_t>(end - rest.data());
+    if (error != std::errc{} || (digits > 1 && rest[0] == '0')) return false;
+    rest.remove_prefix(digits);
+    return true;
+}
+
+/// Reads a valid record that is spelt exactly as ExportWriter spells it. The JSON parser, which
+/// would take most of an import's time, gets every other line and so words every error.
+bool read_written_record(std::string_view rest, ExportItem& item, std::uint32_t& crc) {
+    constexpr std::string_view open = R"(,"payload":")";
+    constexpr std::string_view close = R"("})";
+    if (rest.size() > ExportReader::line_bytes_max || !take_number(rest, R"({"lsn":)", item.lsn) ||
+        !take_number(rest, R"(,"type":)", item.tag.type) ||
+        !take_number(rest, R"(,"flags":)", item.tag.flags) ||
+        !take_number(rest, R"(,"schema":)", item.tag.schema) ||
+        !take_number(rest, R"(,"crc":)", crc) || !rest.starts_with(open))
+        return false;
+    rest.remove_prefix(open.size());
+    if (!rest.ends_with(close) || item.lsn == 0 || item.lsn > lsn_last) return false;
+    rest.remove_suffix(close.size());
+    item.kind = ExportItem::Kind::record;
+    return parse_base64(rest, item.payload);
+}
+
 } // namespace
 
 Error ExportReader::bad(Errc code, const std::string& what) const {
@@ -95,12 +125,14 @@ Error ExportReader::bad(Errc code, const std::string& what) const {
 Result<ExportItem> ExportReader::read(std::string_view line) {
     ++lines_;
     if (ended_) return bad(Errc::format, "something follows the end of the export");
+    std::uint32_t crc = 0;
+    if (ExportItem record; read_written_record(line, record, crc))
+        return accept(std::move(record), crc);
     JsonProblems problems;
     const auto value = parse_json(line, problems, {.bytes_max = line_bytes_max, .depth_max = 4});
     if (value && value->kind != JsonKind::object)
         return bad(Errc::format, "is not a JSON object; an export has one on every line");
     ExportItem item;
-    std::uint32_t crc = 0;
     if (value && problems.empty()) {
         ObjectReader object(*value, problems);
         read_line(*value, object, item, crc);

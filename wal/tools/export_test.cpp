@@ -165,6 +165,32 @@ TEST(WalExport, EveryMissingRepeatedOrChangedLineIsRefused) {
     }
 }
 
+// A leading space sends a line through the JSON parser.
+TEST(WalExport, ARecordReadsTheSameInAnySpelling) {
+    const std::vector<std::byte> payload = payload_of(1, 5);
+    const RecordTag tag{.type = 65535, .flags = 0, .schema = 4294967295};
+    const std::string written = R"({"lsn":1,"type":65535,"flags":0,"schema":4294967295,"crc":)" +
+                                std::to_string(export_checksum(1, tag, payload)) +
+                                R"(,"payload":")" + base64(payload) + R"("})";
+    const auto outcome = [&](const std::string& line) -> std::optional<Errc> {
+        ExportReader reader;
+        EXPECT_TRUE(reader.read(export_header()).has_value());
+        const auto item = reader.read(line);
+        if (!item) return item.error().code;
+        EXPECT_TRUE(item->lsn == 1 && item->tag == tag && item->payload == payload) << line;
+        return std::nullopt;
+    };
+    ASSERT_FALSE(outcome(written));
+    for (std::size_t at = 0; at < written.size(); ++at) {
+        for (const char* text : {"", "0", "6", "-", "+", " ", "\"", "\\", "}", "=", ".0", "A"}) {
+            for (const std::size_t replaced : {std::size_t{0}, std::size_t{1}, written.size()}) {
+                const std::string line = std::string(written).replace(at, replaced, text);
+                EXPECT_EQ(outcome(line), outcome(" " + line)) << line;
+            }
+        }
+    }
+}
+
 TEST(WalExport, AnErrorNamesLineAndField) {
     const auto error = [](const char* second) {
         ExportReader reader;
