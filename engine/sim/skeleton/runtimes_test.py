@@ -490,6 +490,50 @@ await sweep("s.json", "subject.mjs",
             own.send(String(count++ + 3), 7, "localhost");
         }"""
 
+    def twice(self, body: str, top: str = "") -> list:
+        """The thread of each of two starts, and what `body` has put into `drawn`."""
+        report = ";this.send(9, [require('fs').readlinkSync('/proc/thread-self'), drawn])"
+        event = {**start(1), "settings": {"slowTurns": 0}}
+        answers = self.output(0, *self.subject(body + report, top), events=[event, event])
+        return [effect["body"] for line in answers.splitlines() if line.startswith("{")
+                for effect in json.loads(line)["effects"] if effect.get("to") == 9]
+
+    def test_a_worker_serves_again_with_fresh_modules_sockets_timers_and_files(self) -> None:
+        (self.project / "count.cjs").write_text("exports.n = 0;")
+        (self.project / "count.mjs").write_text("export const state = { n: 0 };")
+        first, second = self.twice("""
+        const fs = require("fs"), server = require("http").createServer().listen(80);
+        const own = require("net").createServer().listen(0);
+        drawn = [++cjs.n, ++require("./count.cjs").n, ++(await import("./count.mjs")).state.n,
+                 fs.existsSync("f"), fs.openSync("f", "w"), fs.statSync("f").ino, process.pid,
+                 +setTimeout(Object, 99), server.address(), own.address(), Math.random()];
+        console.log("a line")""", "import cjs from './count.cjs';")
+        self.assertEqual(first, second)
+        self.assertEqual(first[1][:4], [1, 2, 1, False])
+
+    def test_what_was_queued_at_hello_does_not_reach_the_next_start(self) -> None:
+        program = self.subject("this.send(9, String(require('fs').readFileSync('log')))", """
+        process.nextTick(() => Promise.resolve().then(() => {
+            process.nextTick(require("fs").appendFileSync, "log", "x");
+        }));""")
+        event = {**start(1), "settings": {"slowTurns": 0}}
+        answers = self.output(0, *program, events=[{"event": "hello"}, event, event])
+        self.assertEqual(re.findall('"to":9,"body":"(x*)"', answers), ["x", "x"])
+
+    def test_a_worker_in_which_the_program_left_a_trace_serves_no_other_start(self) -> None:
+        for body in ("Array.prototype.seen = 1", "JSON.parse = JSON.parse.bind(JSON)",
+                     "process.env.SEEN = '1'", "process.on('warning', Object)",
+                     "Node.prototype.seen = 1", "process.stdout.write = Object",
+                     "Object.freeze(require('path'))", "require.extensions['.x'] = Object",
+                     "require('events').defaultMaxListeners = 3",
+                     "require('dns').setDefaultResultOrder('ipv4first')", "performance.mark('m')",
+                     "require('http').globalAgent.maxSockets = 1", "require('diagnostics_channel')",
+                     "new FinalizationRegistry(Object)", "await import('node:async_hooks')",
+                     "require('fs').openSync('kv.mjs')"):
+            with self.subTest(body):
+                first, second = self.twice(body)
+                self.assertNotEqual(first[0], second[0])
+
     def test_a_rejection_that_is_still_held_ends_the_run(self) -> None:
         program = self.subject("this.task = Promise.reject(new Error('unheard'))")
         self.assertIn("unheard", self.promtact(1, "simulate", program, ALONE))

@@ -613,7 +613,7 @@ function writeAll(descriptor, text) {
 
 /**
  * @typedef {object} Runtime What surrounds the handlers. The template `nodejs` has its own.
- * @property {() => Event} read exits at the end of the input
+ * @property {() => Event | undefined} read the next event, unless the program has been replaced
  * @property {(node: Node, event: Event, handler: () => void, done: () => void) => void} handle
  *   calls `done` when the event is over
  */
@@ -664,7 +664,9 @@ function run(NodeClass, { answerWithin, workloads = {}, ...options }, runtime = 
      */
     function serve(done) {
         for (;;) {
-            event = runtime.read();
+            const read = runtime.read();
+            if (!read) return;
+            event = read;
             if (event.ahead && dropsAhead) continue; // the simulator sends it again
             if (event.event === "hello") {
                 writeAll(1, `${JSON.stringify(hello)}\n`);
@@ -710,7 +712,7 @@ function run(NodeClass, { answerWithin, workloads = {}, ...options }, runtime = 
  * @param {Record<string, string>} encoded
  */
 function openFilesEarly(encoded) {
-    effects = [];
+    [effects, completions, dropsAhead] = [[], [], false];
     return (earlyFiles = new Files(encoded));
 }
 

@@ -12,6 +12,7 @@ import posix  # the functions of os are replaced
 import random
 import sys
 from collections import deque
+from functools import partial
 from typing import Any, Callable, NoReturn
 
 from promtact_node import Files, Node, _answer, _decode, _encode
@@ -41,7 +42,7 @@ class Machine:
         self.entropy = random.Random(f"entropy {seed}")
         self.pid = self.entropy.randrange(2, 2**22)
         self.network = Network(event.get("node", 1), event.get("nodes", 1), seed, self.tick_ms,
-                               lambda: self.now, send)
+                               partial(getattr, self, "now"), send)
         self.has_slow_turns = bool(event.get("settings", {}).get("slowTurns", 1))
         self.schedule = random.Random(f"schedule {seed}")
         self.workers = Workers(self.schedule, lambda: self.now, not self.first_revision)

@@ -28,6 +28,13 @@ def _clock_ns(clock: int = time.CLOCK_MONOTONIC) -> int:
     return start + machine.now * (machine.tick_ms * 10**6 + extra)
 
 
+def _monotonic() -> float:
+    """As _clock_ns(), in fewer calls, since the loop reads it twice in each turn."""
+    machine = host.machine
+    extra = 0 if machine.first_revision else EXTRA_NS_PER_TICK
+    return (UPTIME_NS + machine.now * (machine.tick_ms * 10**6 + extra)) / 10**9
+
+
 def _sleep(seconds: float) -> None:
     # Polling with sleep(0) would otherwise keep a worker's turn, or stop the clock.
     machine = host.machine
@@ -65,6 +72,7 @@ def _replacements() -> dict[Any, Any]:
     for name in ("monotonic", "perf_counter", "process_time", "thread_time", "clock_gettime"):
         table[getattr(time, name + "_ns")] = _clock_ns
         table[getattr(time, name)] = lambda *clock: _clock_ns(*clock) / 10**9
+    table[time.monotonic] = _monotonic
     for call in (time.gmtime, time.localtime, time.ctime):
         table[call] = _with_default(call, 0, lambda: time.time())
     if hasattr(os, "getrandom"):

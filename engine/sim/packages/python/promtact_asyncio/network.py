@@ -33,6 +33,7 @@ SPLIT_CHANCE = 0.25  # finds a framing bug within a few writes, and keeps traces
 FIN_CHANCE = 0.5  # a program must survive both ways in which a kill ends a connection
 # A packet to the node itself takes no time, so an endless exchange would stop the clock.
 OWN_PACKETS_PER_TICK = 1000
+IP_ADDRESS, NODE_NAME = re.compile(r"\d+(\.\d+){3}"), re.compile(r"node([1-9]\d?)")
 PRINTABLE = bytes(one if 32 <= one < 127 else ord(".") for one in range(256))
 
 
@@ -41,9 +42,9 @@ def failure(code: int) -> OSError:
 
 
 def resolve(name: str) -> str | None:
-    if re.fullmatch(r"\d+(\.\d+){3}", name):
+    if IP_ADDRESS.fullmatch(name):
         return name
-    if node := re.fullmatch(r"node([1-9]\d?)", name.lower()):
+    if node := NODE_NAME.fullmatch(name.lower()):
         return SUBNET + node[1]
     return {"": ANY, "localhost": LOOPBACK, "<broadcast>": "255.255.255.255"}.get(name.lower())
 

@@ -268,8 +268,12 @@ def ready_keys(keys: Iterable[SelectorKey]) -> list[tuple[SelectorKey, int]]:
     for key in keys:
         if (reference := by_descriptor.get(key.fd)) is None or (one := reference()) is None:
             continue
-        if key.events == EVENT_READ and (stream := one._connection):
+        stream = one._connection
+        if key.events == EVENT_READ and stream:
             if stream.unread or stream.got_fin or stream.error:
+                ready.append((key, EVENT_READ))
+        elif key.events == EVENT_READ:
+            if one._port and one._port.queue:
                 ready.append((key, EVENT_READ))
         elif events := key.events & (EVENT_READ * one.readable() | EVENT_WRITE * one.writable()):
             ready.append((key, events))

@@ -8,13 +8,18 @@ const fs = require("node:fs");
 const { join } = require("node:path");
 const disk = require("./disk.cjs");
 const { FILE, refuse } = require("./guards.cjs");
-const { isFirstRevision } = require("./host.cjs");
+const { isFirstRevision, onBoot } = require("./host.cjs");
 
 const { SLASH, fail, nameOf } = disk;
 const { O_APPEND, O_CREAT, O_DIRECTORY, O_DSYNC, O_EXCL, O_RDWR, O_TRUNC, O_WRONLY } = fs.constants;
 const realReaddir = fs.readdirSync;
 const descriptors = new Map(); // by number
-let lastNumber = 2 ** 29; // no real file has such a number
+let lastNumber;
+
+onBoot(() => {
+    descriptors.clear();
+    lastNumber = 2 ** 29; // no real file has such a number
+});
 
 const optionsOf = (given) => (typeof given === "string" ? { encoding: given } : (given ?? {}));
 const modeOf = (mode) => (typeof mode === "string" ? parseInt(mode, 8) : mode) & 0o7777;

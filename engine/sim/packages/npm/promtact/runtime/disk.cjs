@@ -19,9 +19,9 @@ const ROOT = join(process.cwd(), "/");
 const NAME_BYTES = 255 - SLASH.length;
 const FILE_BYTES = 2 ** 30;
 const UMASK = process.umask();
-const { files } = host;
-const inodes = new Map(); // by name
-let lastInode = 0;
+let inodes; // by name
+let files, lastInode;
+host.onBoot(() => ([files, inodes, lastInode] = [host.files, new Map(), 0]));
 
 const PERCENT = host.isFirstRevision ? "%" : "%25";
 const pathOf = (name) => name.replaceAll(SLASH, "/").replaceAll(PERCENT, "%");

@@ -10,7 +10,6 @@ const disk = require("./disk.cjs");
 const host = require("./host.cjs");
 const loop = require("./loop.cjs");
 
-const { files } = host;
 const isInside = (path) => disk.nameOf(path) !== undefined;
 const isDirectory = (path) => isInside(path) && disk.isDirectory(disk.nameOf(path));
 
@@ -36,9 +35,10 @@ function* steps(name, values) {
     }
 }
 
-const syncNow = ({ file, directory }) => (file ? files.sync(file) : files.syncDirectory(directory));
+const syncNow = ({ file, directory }) =>
+    file ? host.files.sync(file) : host.files.syncDirectory(directory);
 const syncLater = ({ file, directory }) =>
-    file ? files.syncAsync(file) : files.syncDirectoryAsync(directory);
+    file ? host.files.syncAsync(file) : host.files.syncDirectoryAsync(directory);
 
 function runNow(name, values) {
     for (const work = steps(name, values); ;) {
@@ -158,6 +158,8 @@ function replace(owner, property, name, run) {
         Object.getOwnPropertyDescriptors(original),
     );
 }
+
+exports.FileHandle = FileHandle;
 
 exports.install = () => {
     if (!host.isFirstRevision) {

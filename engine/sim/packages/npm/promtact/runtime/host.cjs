@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// The simulated machine of one incarnation, and its exchange with the simulator.
+// The simulated machine of the current incarnation, and its exchange with the simulator.
 "use strict";
 const { writeSync } = require("node:fs");
 const { parentPort, workerData } = require("node:worker_threads");
@@ -23,49 +23,79 @@ function exit(code) {
     realExit(code);
 }
 
-const input = new Input(workerData);
+const input = new Input(workerData.input);
 const nextLine = () => input.next() ?? exit(0);
 
-const first = JSON.parse(nextLine());
-let isFirstTaken = false;
-const { node: id = 1, nodes = 1, seed = 0, now = 0, settings = {}, files = {} } = first;
-const unsent = []; // until the program has made its node
+const resets = [];
+let first = JSON.parse(nextLine()); // the incarnation's first event, until the program takes it
+let [seed, incarnations] = [0, 0];
+let unsent; // until the program has made its node
+let program;
+
+function boot() {
+    const { node = 1, nodes = 1, now = 0, settings = {}, files = {}, stamps = {} } = first;
+    [seed, unsent] = [first.seed ?? 0, []];
+    incarnations++;
+    Object.assign(host, {
+        // Only a node's events run the loop until it rests. After hello or a model, callbacks from
+        // the program's loading may still be queued, so the worker cannot serve again.
+        isNode: first.event === "start",
+        id: node,
+        nodes,
+        now,
+        files: openFilesEarly(files),
+        stamps: new Map(Object.entries(stamps)),
+        hasSlowTurns: settings.slowTurns !== 0,
+        tickMs: settings.tickMs ?? TICK_MS,
+        send: (...message) => unsent.push(message),
+    });
+    for (const reset of resets) reset();
+}
 
 const host = (module.exports = {
-    id,
-    nodes,
-    now,
     EPOCH_MS: Date.UTC(2024, 0, 1),
-    files: openFilesEarly(files),
-    stamps: new Map(Object.entries(first.stamps ?? {})),
     isFirstRevision: first.revision === 1, // it replays a case of 0.8.0 by its rules
-    hasSlowTurns: settings.slowTurns !== 0,
-    tickMs: settings.tickMs ?? TICK_MS,
     milliseconds: () => host.now * host.tickMs,
-    send: (...message) => unsent.push(message),
+
+    /** Calls `reset` now and before each later incarnation. It must set all of a module's state. */
+    onBoot(reset) {
+        resets.push(reset);
+        reset();
+    },
+
+    /** `given` has load() to start the program, and release() to free the worker for the next. */
+    serve(given) {
+        program = given;
+        program.load();
+    },
 
     attach(node) {
         host.send = node.send.bind(node);
         for (const message of unsent) host.send(...message);
     },
 
-    /** The next event of this incarnation. The rest of the input goes to the main thread. */
+    /** The next event of this incarnation, or undefined once another has taken its place. */
     read() {
-        if (!isFirstTaken) {
-            isFirstTaken = true;
-            return first;
-        }
+        let event = first;
+        first = undefined;
+        if (event) return event;
         const line = nextLine();
-        const event = JSON.parse(line);
+        event = JSON.parse(line);
         if (event.event !== "start" && event.event !== "model") return event;
-        input.putBack(line);
-        parentPort.postMessage(input.unread());
-        exit(0);
+        const hasSameRules = (event.revision === 1) === host.isFirstRevision;
+        if (!host.isNode || !hasSameRules || !program.release()) {
+            input.putBack(line);
+            parentPort.postMessage({ input: input.unread(), incarnations });
+            exit(0);
+        }
+        first = event;
+        boot();
+        program.load();
     },
 
     /** A generator like Math.random(), which is independent of the other streams. It is sfc32. */
     generator(stream) {
-        let [a, b, c, count] = [stream, seed | 0, (seed / 2 ** 32) | 0, 1];
+        let a, b, c, count;
         function next() {
             const result = (a + b + count++) | 0;
             a = b ^ (b >>> 9);
@@ -73,7 +103,10 @@ const host = (module.exports = {
             c = (((c << 21) | (c >>> 11)) + result) | 0;
             return result >>> 0;
         }
-        for (let round = 0; round < 15; round++) next();
+        host.onBoot(() => {
+            [a, b, c, count] = [stream, seed | 0, (seed / 2 ** 32) | 0, 1];
+            for (let round = 0; round < 15; round++) next();
+        });
         return () => (next() * 2 ** 21 + (next() >>> 11)) / 2 ** 53;
     },
 
@@ -84,9 +117,13 @@ const host = (module.exports = {
     },
 });
 
+boot();
+
 // A worker's own streams are asynchronous, so a line would be shown with a later event.
 process.stdout.write = process.stderr.write = (data, ...rest) => {
     writeAll(2, data);
     if (typeof rest.at(-1) === "function") process.nextTick(rest.at(-1));
     return true;
 };
+// Without a listener, console.log() leaves one behind, and the worker could not be reused.
+for (const stream of [process.stdout, process.stderr]) stream.on("error", () => {});

@@ -23,7 +23,8 @@ const SETTINGS = [
     { name: "tickMs", min: 1, max: 60_000 },
     { name: "slowTurns", min: 0, max: 1 },
 ];
-let timerDue = Infinity;
+let timerDue;
+host.onBoot(() => (timerDue = Infinity));
 
 function handle(node, event, handler, done) {
     host.now = event.now;

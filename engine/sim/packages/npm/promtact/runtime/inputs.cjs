@@ -28,15 +28,16 @@ function installClocks() {
     dates.formatToParts = function (date = now()) {
         return formatToParts.call(this, date);
     };
-    const started = host.milliseconds();
+    let started;
+    host.onBoot(() => (started = host.milliseconds()));
     const elapsed = () => host.milliseconds() - started;
     Object.defineProperties(performance, {
         now: { value: elapsed, writable: true },
-        timeOrigin: { value: now() },
+        timeOrigin: { get: () => host.EPOCH_MS + started },
     });
     // A real sleep overshoots. Without that, rounding can make a difference in seconds fall short.
-    const extraPerMs = host.isFirstRevision ? 0 : 0.001 / host.tickMs;
-    process.uptime = os.uptime = () => (elapsed() * (1 + extraPerMs)) / 1000;
+    const extraPerMs = () => (host.isFirstRevision ? 0 : 0.001 / host.tickMs);
+    process.uptime = os.uptime = () => (elapsed() * (1 + extraPerMs())) / 1000;
     process.hrtime = ([seconds, nanoseconds] = [0, 0]) => {
         const since = host.milliseconds() - seconds * 1000 - nanoseconds / 1e6;
         return [Math.floor(since / 1000), (since % 1000) * 1e6];
@@ -88,5 +89,7 @@ exports.install = () => {
     Object.assign(crypto.webcrypto, { getRandomValues: (target) => fill(target), randomUUID });
     const mainThread = { threadId: 0, isMainThread: true, parentPort: null, workerData: null };
     Object.assign(require("node:worker_threads"), mainThread);
-    Object.defineProperty(process, "pid", { value: randomInt(2, 2 ** 22) });
+    let pid;
+    host.onBoot(() => (pid = randomInt(2, 2 ** 22)));
+    Object.defineProperty(process, "pid", { get: () => pid });
 };

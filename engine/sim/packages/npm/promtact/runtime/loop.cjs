@@ -23,20 +23,24 @@ const TICKS_BETWEEN_SLOW_TURNS = 4;
 const [IDLE, PAUSE] = [Symbol("until the next event"), Symbol("until the next tick")];
 
 const random = host.generator(3);
-const nearTimerOdds = TURNS_PER_SLOW_TURN_NEAR_TIMER[Math.floor(random() * 3)];
 const realImmediate = timers.setImmediate;
 exports.realClearTimeout = timers.clearTimeout;
-const timeouts = new Map(); // by id, in the order in which they were started
-const immediates = new Map();
-const completions = [];
-const closings = [];
-const jobs = []; // of the thread pool, which complete in any order
-const offloaded = new Set(); // promises of work on the real thread pool
-let lastId = 0;
-let started = false;
-let isPrompt = false; // one of the node's handlers has yet to run, so no turn can be slow
-let resumeAt = 0; // the tick at which a pause ends
-let slowFrom = 0;
+let timeouts; // by id, in the order in which they were started
+let immediates, completions, closings;
+let jobs; // of the thread pool, which complete in any order
+let offloaded; // promises of work on the real thread pool
+let isPrompt; // one of the node's handlers has yet to run, so no turn can be slow
+let resumeAt; // the tick at which a pause ends
+let nearTimerOdds, lastId, started, slowFrom, pending;
+
+host.onBoot(() => {
+    [timeouts, immediates, offloaded] = [new Map(), new Map(), new Set()];
+    [completions, closings, jobs] = [[], [], []];
+    [isPrompt, started] = [false, false];
+    [resumeAt, lastId, slowFrom] = [0, 0, 0];
+    nearTimerOdds = TURNS_PER_SLOW_TURN_NEAR_TIMER[Math.floor(random() * 3)];
+    pending = callbacks();
+});
 
 class Scheduled {
     #referenced = true;
@@ -86,6 +90,8 @@ class Timeout extends Scheduled {
     }
 }
 
+exports.Timeout = Timeout;
+
 function earliest() {
     let first;
     for (const timeout of timeouts.values()) if (!first || timeout.due < first.due) first = timeout;
@@ -127,16 +133,18 @@ function* callbacks() {
         }
     }
 }
-const pending = callbacks();
+
+/** The first call is cheap, while the second lists every socket. */
+const usesRealFile = () =>
+    process._getActiveRequests().length > 0 &&
+    process.getActiveResourcesInfo().some((kind) => /^FSReq|CloseReq$/.test(kind));
 
 /** Runs until the loop is idle or pauses. Each callback gets a real turn, for its promises. */
 function drain(first, done) {
     realImmediate(function step() {
         // Real work, such as the read of a file in import(), takes no simulated time.
         if (offloaded.size > 0) return Promise.all(offloaded).then(() => realImmediate(step));
-        if (process.getActiveResourcesInfo().some((kind) => /^FSReq|CloseReq$/.test(kind))) {
-            return access(__filename, () => realImmediate(step));
-        }
+        if (usesRealFile()) return access(__filename, () => realImmediate(step));
         const callback = first ?? pending.next().value;
         first = undefined;
         if (callback === PAUSE) resumeAt = host.now + 1;

@@ -9,7 +9,6 @@ const host = require("./host.cjs");
 
 const [ANY, LOOPBACK] = ["0.0.0.0", "127.0.0.1"];
 const SUBNET = "192.0.2."; // reserved for documentation, so no real host has such an address
-const OWN_IP = SUBNET + host.id;
 const SEGMENT_BYTES = 16_384;
 const BUFFER_BYTES = 262_144; // for sending, and again for receiving
 // Above a usual round trip, and capped so that a short run sees the recovery from a partition.
@@ -23,13 +22,17 @@ const EMPTY = Buffer.alloc(0);
 
 const random = host.generator(2);
 const below = (limit) => Math.floor(random() * limit);
-const nodes = Array.from({ length: host.nodes }, (_, index) => index + 1);
-const ports = new Set();
-const connections = new Map(); // by id; closed ones stay, to repeat their last ack
-const busy = new Set(); // the connections that owe or await an ack
-const keptAlive = new Set();
-const held = []; // packets to the node itself, until the next tick
-let [ownTick, ownPackets] = [0, 0];
+const ownIp = () => SUBNET + host.id;
+let connections; // by id; closed ones stay, to repeat their last ack
+let busy; // the connections that owe or await an ack
+let held; // packets to the node itself, until the next tick
+let nodes, ports, keptAlive, ownTick, ownPackets;
+
+host.onBoot(() => {
+    nodes = Array.from({ length: host.nodes }, (_, index) => index + 1);
+    [ports, connections, busy, keptAlive] = [new Set(), new Map(), new Set(), new Set()];
+    [held, ownTick, ownPackets] = [[], 0, 0];
+});
 
 const isGroup = (ip) => ip === `${SUBNET}255` || parseInt(ip) >= 224;
 
@@ -221,7 +224,7 @@ function findPort(protocol, ip, number) {
 
 /** Returns {port} or {error}. A port listens once it has been given deliver(). */
 function bind(protocol, ip, number) {
-    if (![ANY, OWN_IP].includes(ip) && !ip.startsWith("127.") && !isGroup(ip)) {
+    if (![ANY, ownIp()].includes(ip) && !ip.startsWith("127.") && !isGroup(ip)) {
         return { error: "EADDRNOTAVAIL" };
     }
     if (findPort(protocol, ip, number)) return { error: "EADDRINUSE" };
@@ -233,7 +236,7 @@ function bind(protocol, ip, number) {
 
 function source({ ip, number }, remote) {
     if (ip !== ANY && !isGroup(ip)) return [ip, number];
-    return [remote[0].startsWith("127.") ? LOOPBACK : OWN_IP, number];
+    return [remote[0].startsWith("127.") ? LOOPBACK : ownIp(), number];
 }
 
 function route(ip) {
@@ -314,5 +317,5 @@ function flush() {
     return due;
 }
 
-Object.assign(exports, { ANY, LOOPBACK, OWN_IP, BUFFER_BYTES, Connection, resolve, nameOf });
+Object.assign(exports, { ANY, LOOPBACK, ownIp, BUFFER_BYTES, Connection, resolve, nameOf });
 Object.assign(exports, { bind, source, route, send, receive, probe, refusedBy, flush });

@@ -14,7 +14,7 @@ const host = require("./host.cjs");
 const { defer, deferClose } = require("./loop.cjs");
 const network = require("./network.cjs");
 
-const { ANY, LOOPBACK, OWN_IP } = network;
+const { ANY, LOOPBACK } = network;
 const { TCP, constants } = binding("tcp_wrap");
 const { UDP } = binding("udp_wrap");
 const stream = binding("stream_wrap");
@@ -26,6 +26,12 @@ const DATAGRAM_BYTES = 65_507;
 const KEEPALIVE_IDLE_S = 7200; // Linux's default
 const KEEPALIVE_LIMIT_MS = 10_000; // Node.js asks for 10 probes, a second apart
 const outside = new AsyncResource("Accepted"); // of every AsyncLocalStorage
+const handles = new Set(); // those in use, which libuv holds until they are closed
+
+host.onBoot(() => {
+    for (const handle of handles) realClose.call(handle);
+    handles.clear();
+});
 
 const status = (code) => (code ? -os.constants.errno[code] : 0);
 const destination = (ip, port) => [ip === ANY ? LOOPBACK : ip, Number(port)];
@@ -45,6 +51,7 @@ const common = {
     bind(ip, number) {
         const { port, error } = network.bind(this.protocol, ip, Number(number));
         this.port = port;
+        handles.add(this);
         this.scope ??= new AsyncResource("Handle"); // of its callbacks
         return status(error);
     },
@@ -62,6 +69,7 @@ const common = {
         this.connection?.close();
         deferClose(() => {
             while (this.connection && advance(this)); // cancels its requests
+            handles.delete(this);
             realClose.call(this);
             callback?.();
         }, this.scope);
@@ -177,6 +185,7 @@ for (const encoding of ["Ascii", "Latin1", "Ucs2", "Utf8"]) {
 }
 
 function attach(handle, connection) {
+    handles.add(handle);
     handle.scope ??= outside;
     connection.onChange = () => defer(() => advance(handle) && connection.onChange(), handle.scope);
     connection.keepAlive(handle.idleMs, KEEPALIVE_LIMIT_MS);
@@ -247,6 +256,7 @@ function makeHttpRepeatable(server) {
 }
 
 exports.install = () => {
+    realClose.call(new TCP(constants.SOCKET)); // libuv opens a spare descriptor for the first
     Object.defineProperties(TCP.prototype, Object.getOwnPropertyDescriptors({ ...common, ...tcp }));
     Object.defineProperties(UDP.prototype, Object.getOwnPropertyDescriptors({ ...common, ...udp }));
     checkAddressEarly(net.Socket.prototype, "connect", (all) => all.flat()[0]?.host ?? all[1]);
@@ -254,7 +264,7 @@ exports.install = () => {
     os.hostname = () => `node${host.id}`;
     os.networkInterfaces = () => ({
         lo: interfaceWith(LOOPBACK, "255.0.0.0", 8),
-        eth0: interfaceWith(OWN_IP, "255.255.255.0", 24),
+        eth0: interfaceWith(network.ownIp(), "255.255.255.0", 24),
     });
     httpRequests.subscribe(({ response }) => (response.sendDate = false)); // from the real clock
 };

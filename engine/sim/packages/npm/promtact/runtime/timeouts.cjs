@@ -9,7 +9,7 @@ const { adapt } = require("./http2.cjs");
 const { realClearTimeout } = require("./loop.cjs");
 
 const timers = new WeakMap(); // by socket, session or stream
-const adapted = new Set(); // classes
+const adapted = new WeakSet(); // classes
 
 /** Each of them stores its real idle timer under one symbol, and refreshes what it finds there. */
 exports.install = () => {
