@@ -12,7 +12,7 @@ set(PROMTACT_RELEASE_TESTS
   "^WalCrashImages[.]NoneIsRefused|FullDisk[.]ACrashWhile|^Atoms/SnapshotCrash[.].*/512$|^fuzz-replay[.]log_fuzz$"
   "^RaftSearch[.](CorruptionOf|AnUncommitted)|^Paxos[.]T9|^PaxosExplore[.]CrashesLosses|^EngineStorm[.]ThreeAnswers"
   # Other toolchains, other projects' libraries, and the tests of our own tools.
-  "^NodeTemplate[.]|^GoNode[.]|^Yjs[.]|^Libraft[.]|^Findings[.]RocksDB|^Gallery[.]|^Api[.]Check$|^consumer[.]"
+  "^NodeTemplate[.]|^GoNode[.]|^Yjs[.]|^Libraft[.]|^Findings[.]RocksDB|^Gallery[.]|^consumer[.]"
   "^Engine[.]AMissingFunctionIsNamed|TheBenchmarkMeasuresBothSystems"
   # NodeProgram.LivenessSample, Eventually, Determinism and Operations stay.
   "^NodeProgram[.](Flapping|Wedged|Convergence|HostClocks|Errors|Membership|Page|AuditCache)$"
