@@ -23,6 +23,7 @@ BULK_IO ?=
 DURATION ?=
 HOST_ONLY ?=
 FOR ?=
+WAIVE ?=
 PEER ?=
 TOKEN ?=
 LEVEL = quick
@@ -78,6 +79,7 @@ help:
 	@printf '%s\n' '' 'Variables of `make gates`:' \
 	  '  DIRECTORY=/data SNAPSHOT_DIRECTORY=/bulk HOST_ONLY=1 FOR=consul DURATION=10m MAX_P99=10ms' \
 	  '  SNAPSHOT_SIZE=64MiB BULK_IO=force PEER=host:port TOKEN=t CLASS=full GATE=id HOST=name OUT=folder' \
+	  '  WAIVE="check check"' \
 	  '' '`make help-all` also lists the verbs for working on Promtact.'
 
 help-all: help
@@ -87,7 +89,7 @@ help-all: help
 # Lets the gates word their advice for make, and print the command that repeats this run as root.
 # It has no PEER, because that needs no root, and sudo would log the TOKEN.
 REPEATED = $(foreach name,GATE HOST_ONLY DIRECTORY SNAPSHOT_DIRECTORY SNAPSHOT_SIZE FOR DURATION MAX_P99 BULK_IO \
-  HOST $(if $(filter quick,$(CLASS)),,CLASS) $(if $(filter results/hosts,$(OUT)),,OUT),$(if $($(name)),$(name)))
+  WAIVE HOST $(if $(filter quick,$(CLASS)),,CLASS) $(if $(filter results/hosts,$(OUT)),,OUT),$(if $($(name)),$(name)))
 setting = $(1)='$(subst ','\'',$(subst $$,$$$$,$($(1))))'
 gates evidence-update: export PROMTACT_MAKE_COMMAND = make gates$(if $(strip $(REPEATED)), $(foreach name,$(REPEATED),$(call setting,$(name))))
 gates: $(if $(GATE),binary,host-binary) ## qualify this host and record the result
@@ -97,7 +99,9 @@ gates: $(if $(GATE),binary,host-binary) ## qualify this host and record the resu
 	  $(if $(DIRECTORY),--directory "$$DIRECTORY") $(if $(MAX_P99),--max-p99 "$$MAX_P99") \
 	  $(if $(SNAPSHOT_DIRECTORY),--snapshot-directory "$$SNAPSHOT_DIRECTORY") \
 	  $(if $(SNAPSHOT_SIZE),--snapshot-size "$$SNAPSHOT_SIZE") \
-	  $(if $(DURATION),--duration "$$DURATION") $(if $(filter-out 0,$(HOST_ONLY)),--host-only)
+	  $(foreach check,$(WAIVE),--waive '$(check)') \
+	  $(if $(DURATION),--duration "$$DURATION") $(if $(filter-out 0,$(HOST_ONLY)),--host-only); \
+	  code=$$?; [ $$code = 77 ] || exit $$code
 
 test: build ## build and run the quick tests (LEVEL=ci, LABEL=kind, FILTER=regex, SEEDS=n)
 	@JOBS=$(JOBS) SKIPS=$(SKIPS) tools/run_tests.sh $(TESTS) --test-dir build/$(PRESET)

@@ -45,7 +45,7 @@ if(PROMTACT_KERNEL)
                         ChangingAddresses TaskAndFileLimits PidsMax BusyCpu FailedCluster WithoutTlc
                         WithoutTun PlainChroot OneDirectory OneVerdict HostOnly KubernetesJob BelowALoop
                         SecondaryAddress OwnName Twins PodmanMask RootWithoutCapabilities AnonymousNamespaces
-                        SecondMachine)
+                        SecondMachine DamagedBlock Waiver PresentState MemberWithData)
     promtact_script_test(GateHosts.${case} KERNEL LABELS kernel
                          COMMAND gates/testing/hosts_test.sh $<TARGET_FILE:promtact> ${case})
   endforeach()
@@ -81,7 +81,8 @@ if(PROMTACT_KERNEL)
   endif()
   promtact_gate(durable_write_file HOST GROUP storage_support DEPENDS promtact::gate_stalls promtact::uring)
   promtact_gate(host_health HOST GROUP host KIND unit
-                SOURCES host_health/readings.cpp host_health/rules.cpp host_health/watch.cpp)
+                SOURCES host_health/present_limits.cpp host_health/readings.cpp host_health/rules.cpp
+                        host_health/watch.cpp)
   promtact_gate(durable_write_block GROUP storage SLOW WhenKilled DEPENDS promtact::uring)
   promtact_gate(disk_at_work HOST GROUP host KIND unit
                 SOURCES disk_at_work/safe_size.cpp disk_at_work/ramp.cpp disk_at_work/rules.cpp

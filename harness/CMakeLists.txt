@@ -56,6 +56,7 @@ if(PROMTACT_KERNEL)
        commands/gates_plug_pull.cpp
        commands/gates_profile.cpp
        commands/gates_summary.cpp
+       commands/gates_repeat.cpp
        commands/gates_text.cpp
        commands/gates_watch.cpp
        commands/powercut.cpp

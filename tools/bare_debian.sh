@@ -71,7 +71,7 @@ if compgen -G 'dist/*.deb' >/dev/null; then
   cp tools/quick_starts.py /
   cd /srv
   mount -t tmpfs tmpfs /src
-  promtact gates
+  promtact gates || (($? == 77)) # the disk may be in use
   # What the packages recommend, and the servers that the guides name.
   # shellcheck disable=SC2046
   add $(dpkg-query -W -f '${Recommends} ' 'promtact*' | tr -d ,) etcd-server redis-server

@@ -13,7 +13,7 @@ trap 'rm -f "$checkpoint"' EXIT
 
 status=0
 "$promtact-host" "$@" --checkpoint "$checkpoint" || status=$?
-# A failed gate is in the campaign, so it also decides the exit code of the second run.
+# The first verdict is in the campaign, so it also decides the exit code of the second run.
 if [[ ! -s $checkpoint ]] || ((status > 128)); then exit "$status"; fi
 
 printf '\n%s\n%s\n\n' "The host's verdict is above, and it is saved if you stop here." \

@@ -23,8 +23,6 @@ constexpr std::uint64_t step_ns_max = 8'000'000'000;
 constexpr std::chrono::seconds repeat_time{6};  // a snapshot is not repeated after this
 constexpr std::chrono::seconds growth_time{20}; // no larger file is begun after this
 constexpr std::chrono::seconds total_time{30};  // no round is added for the total after this
-// A rerun gets longer, so that it reaches a failure that came in the last round.
-constexpr std::chrono::seconds rerun_time{35};
 
 std::uint64_t bytes_of(std::span<const Round> rounds) {
     std::uint64_t written = 0;
@@ -149,12 +147,9 @@ next_load(std::span<const Round> earlier, const Allowance& allowed, const Profil
 std::optional<Load> load_after(
     std::span<const Round> earlier, std::chrono::nanoseconds elapsed, const GateOptions& options,
     const Room& room) {
-    std::uint64_t bytes_min = 0;
-    if (elapsed <= std::min<std::chrono::nanoseconds>(2 * options.duration, total_time)) {
-        bytes_min = bulk_bytes_min(options);
-    } else if (elapsed <= rerun_time && !is_trial(options)) {
-        bytes_min = options.bytes_to_clear;
-    }
+    const bool in_time =
+        elapsed <= std::min<std::chrono::nanoseconds>(2 * options.duration, total_time);
+    const std::uint64_t bytes_min = in_time ? bulk_bytes_min(options) : 0;
     if (options.disk_user.empty() || is_trial(options))
         return next_full_load(earlier, elapsed, options, bytes_min, room);
     const std::uint64_t written = bytes_of(earlier);

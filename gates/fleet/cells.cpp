@@ -78,7 +78,7 @@ std::string metric_text(const MetricValues& values, std::string_view key) {
 
 CheckResult hardware_result(const HostVerdict& verdict) {
     for (const Check& check : verdict.checks) { // worst first
-        if (!check.id.starts_with("hardware_") || check.id.ends_with("_failed_earlier")) continue;
+        if (!check.id.starts_with("hardware_")) continue;
         if (check.result >= CheckResult::warning || check.id == "hardware_drive")
             return check.result;
     }
@@ -115,6 +115,7 @@ Cells host_findings(const FleetHost& host) {
     if (host.verdict) {
         for (const std::string& warning : host.verdict->warnings)
             findings.push_back("warning: " + warning);
+        if (!host.verdict->waived.empty()) findings.push_back(host.verdict->waived_text());
         if (std::string skipped = host.verdict->not_run_text(); !skipped.empty())
             findings.push_back(std::move(skipped));
     }

@@ -3,7 +3,8 @@
 """`promtact gates summary` as a user runs it, with other programs' parsers on its output.
 
 testdata/released.tar.xz has results of the first, second and third release, and in `hole` the third
-release's peer_network across an MTU black hole. usage: command_test.py PROMTACT
+release's peer_network across an MTU black hole. testdata/01f4f680.tar.xz has a full campaign
+of 0.9.0, without its report. usage: command_test.py PROMTACT
 """
 
 import csv
@@ -68,6 +69,13 @@ class Summary(unittest.TestCase):
         (path,) = result["paths"]
         self.assertEqual((path["answer"], path["metrics"]["mtu_bytes"]), ("no", 1400))
         self.assertRegex(path["reason"], "^MTU black hole")
+
+    def test_a_host_that_0_9_0_qualified_stays_qualified(self):
+        with tarfile.open(Path(__file__).parent / "testdata/01f4f680.tar.xz") as archive:
+            archive.extractall(self.work / "new")
+        for flags, status in (([], 0), (["--snapshot-size=64MiB"], 0), (["--for=tikv"], 77)):
+            (host,) = json.loads(self.summary(status, "new", "--json", *flags))["hosts"]
+            self.assertEqual(host["disk"]["metrics"]["append_p99_ns"], 218111)
 
     def test_the_exit_code_follows_the_verdict(self):
         self.assertIn("This fleet is qualified", self.summary(0, "fleet/third"))

@@ -30,7 +30,9 @@ void clean(FleetHost& host) {
     if (!host.verdict) return;
     HostVerdict& verdict = *host.verdict;
     make_printable(verdict.kernel, verdict.filesystem, verdict.device, verdict.write_cache);
-    make_printable(verdict.disk.reason, verdict.network.reason);
+    make_printable(verdict.disk.reason, verdict.network.reason, verdict.advice);
+    for (std::string& check : verdict.waived)
+        make_printable(check);
     for (std::string& warning : verdict.warnings)
         make_printable(warning);
     for (Check& check : verdict.checks)
@@ -57,6 +59,24 @@ void make_names_unique(std::vector<FleetHost>& hosts) {
         const std::string name = host.name;
         for (std::size_t n = 2; !names.insert(host.name).second; ++n)
             host.name = name + " (" + std::to_string(n) + ")";
+    }
+}
+
+// A clone of an image may bring its original's results, and nothing shows which of them ran.
+void doubt_shared_machines(std::vector<FleetHost>& hosts) {
+    std::map<std::string, std::vector<FleetHost*>> by_machine;
+    for (FleetHost& host : hosts)
+        if (host.verdict && !host.machine.empty()) by_machine[host.machine].push_back(&host);
+    for (const auto& [machine, names] : by_machine) {
+        if (names.size() < 2) continue;
+        for (FleetHost* host : names) {
+            const FleetHost* other = names[host == names.front() ? 1 : 0];
+            host->verdict->qualified_for_safe_size = false;
+            host->verdict->failed_gates.push_back(
+                {"same_machine",
+                 {Fitness::unknown, "its results are from the same machine as those of " +
+                                        other->name + "; run the gates on each of them"}});
+        }
     }
 }
 
@@ -291,6 +311,7 @@ Fleet compare_hosts(std::vector<FleetHost> hosts) {
     std::ranges::for_each(fleet.hosts, fleet_compare::clean);
     std::ranges::stable_sort(fleet.hosts, {}, &FleetHost::name);
     fleet_compare::make_names_unique(fleet.hosts);
+    fleet_compare::doubt_shared_machines(fleet.hosts);
     const std::vector<fleet_compare::Partners> partners = fleet_compare::join_paths(fleet);
     for (std::size_t i = 0; i < fleet.hosts.size(); ++i) {
         fleet_compare::take_paths(fleet.paths, partners[i], fleet.hosts[i]);

@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// Any bytes as a stored verdict, a gate's result and a host list. Whatever is accepted goes through
-// every format.
+// Any bytes as a stored verdict or summary, a gate's result and a host list. Whatever is accepted
+// goes through every format.
 #include <algorithm>
 
 #include <promtact/gates/fleet.hpp>
+#include <promtact/gates/runner.hpp>
 
 namespace promtact::gates {
 namespace {
@@ -33,7 +34,7 @@ void fuzz_record(std::string_view text) {
     PROMTACT_ASSERT(fast.has_value() == slow.has_value());
     if (!fast) return;
     PROMTACT_ASSERT(to_json(*fast).value_or("") == to_json(*slow).value_or(""));
-    render({{.name = "a", .verdict = recorded_host_verdict({.records = {*fast}})}});
+    render({{.name = "a", .verdict = host_verdict({.records = {*fast}})}});
 }
 
 void fuzz(std::string_view text) {
@@ -45,6 +46,10 @@ void fuzz(std::string_view text) {
             {{.name = "a", .verdict = stored->verdict},
              {.name = "b", .verdict = stored->verdict},
              {.name = "c", .verdict = stored->verdict}});
+    }
+    if (const Result<RunSummary> summary = run_summary_from_json(text, "")) {
+        const Result<RunSummary> again = run_summary_from_json(to_json(*summary), "");
+        PROMTACT_ASSERT(again && *again == *summary);
     }
     if (const auto listed = parse_host_list(text, "")) {
         std::vector<FleetHost> hosts;

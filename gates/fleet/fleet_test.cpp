@@ -15,6 +15,7 @@
 #include <promtact/base/read_file.hpp>
 #include <promtact/gates/campaign.hpp>
 #include <promtact/gates/fleet.hpp>
+#include <promtact/gates/standing.hpp>
 
 #include "testing/host_results_internal.hpp"
 
@@ -50,8 +51,9 @@ class FleetFolders : public ::testing::TestWithParam<bool> {
         for (GateRecord& one : records)
             EXPECT_TRUE(writer->add(one));
         if (GetParam()) {
-            EXPECT_TRUE(
-                writer->add_verdict(recorded_host_verdict({.records = records, .facts = facts})));
+            const RunOutcome outcome{
+                .records = records, .facts = facts, .place = recorded_place(facts, {})};
+            EXPECT_TRUE(conclude_run(outcome, {}, time_ + 1, *writer));
         }
         const fs::path made = *writer->finish(++time_, "unknown");
         EXPECT_TRUE(load_campaign(made)) << "the reader of the releases must accept it";
@@ -132,15 +134,15 @@ TEST_P(FleetFolders, ListsEveryHostWorstFirst) {
             "missing, 1 undecided; the network of 5 was not tested\n"));
 }
 
-TEST_P(FleetFolders, TakesTheNewestResultOfEachGate) {
+TEST_P(FleetFolders, APassReplacesOnlyTheFailureOfAGateThatItRan) {
     fs::remove(record_disk("a", 20 * ms) / "SHA256SUMS");
     record("a", {ended("direct_wal"), disk_with(ms), ended("bpf_load", Verdict::fail)});
     record("a", {network_with({{"x", Verdict::fail}})});
-    record("a", {ended("uring_probe")});
-    EXPECT_EQ(
+    record_disk("a");
+    EXPECT_THAT(
         summary().hosts.at(0).reason,
-        "network: the path to x: it is broken; bpf_load failed: it went wrong");
-    record("a", {network_with({{"x"}}), ended("bpf_load")});
+        HasSubstr("network: the path to x: it is broken; bpf_load failed: it went wrong"));
+    record("a", {ended("direct_wal"), disk_with(ms), network_with({{"x"}}), ended("bpf_load")});
     EXPECT_THAT(rows_of(summary()), ElementsAre("a qualified"));
 }
 
@@ -148,7 +150,7 @@ TEST_P(FleetFolders, ARunAgainstAnotherPeerHidesNoBadPathForADay) {
     record_disk("a");
     record("a", {network_with({{"x", Verdict::fail}, {"mistyped", Verdict::error}})});
     record("a", {network_with({{"y"}})});
-    EXPECT_EQ(summary().hosts.at(0).reason, "network: the path to x: it is broken");
+    EXPECT_THAT(summary().hosts.at(0).reason, HasSubstr("network: the path to x: it is broken"));
     record("a", {network_with({{"x"}})});
     EXPECT_THAT(rows_of(summary()), ElementsAre("a qualified"));
     EXPECT_EQ(summary().paths.size(), 2U);
@@ -174,7 +176,7 @@ TEST_P(FleetFolders, APassOnOneDiskHidesNoFailureOnAnother) {
     const fs::path slow = record_disk("slow", 20 * ms);
     record("cut", {ended("plug_pull", Verdict::fail)});
     record_disk("cut");
-    record("good", {ended("direct_wal"), disk_with(ms), ended("bpf_load", Verdict::fail)});
+    record_disk("good");
     device_ = "vda";
     for (const char* host : {"memory", "slow", "cut"})
         record_disk(host);
@@ -220,19 +222,6 @@ TEST_P(FleetFolders, AnyChangedByteIsDamageThatNoOlderPassHides) {
     EXPECT_THAT(rows_of(summary()), ElementsAre("a not_qualified", "b qualified"));
 }
 
-TEST_P(FleetFolders, AStoredVerdictDoesNotOutliveAChangeOfItsResults) {
-    const fs::path fast = record_disk("a");
-    const fs::path slow = record_disk(".other", 20 * ms);
-    const auto text_of = [](const fs::path& file) { return *read_text_file(file, Bytes{1 << 20}); };
-    const std::string before = text_of(fast / "durable_write_file.json");
-    const std::string after = text_of(slow / "durable_write_file.json");
-    std::string sums = text_of(fast / "SHA256SUMS");
-    sums.replace(sums.find(to_hex(sha256(before))), 64, to_hex(sha256(after)));
-    std::ofstream(fast / "SHA256SUMS") << sums;
-    std::ofstream(fast / "durable_write_file.json") << after;
-    EXPECT_THAT(rows_of(summary()), ElementsAre("a not_qualified"));
-}
-
 TEST_P(FleetFolders, KeepsHostsWithOneDefaultNameApart) {
     const fs::path campaign = record_disk("a/vm");
     record_disk("b/vm", 20 * ms);
@@ -252,7 +241,7 @@ FleetHost host_with(
     const std::string& local = "") {
     RunOutcome run{.records = {ended("direct_wal"), disk_with(ms)}};
     if (!paths.empty()) run.records.push_back(network_with(paths, local));
-    return {.name = name, .verdict = recorded_host_verdict(run)};
+    return {.name = name, .verdict = host_verdict(run)};
 }
 
 TEST(FleetPaths, AHostThatReachesNoOtherTakesTheBlameAlone) {

@@ -22,6 +22,7 @@ void write_host(JsonWriter& json, const FleetHost& host) {
         if (!verdict->diagnoses.empty())
             json.field("cause", to_string(verdict->diagnoses.front().cause));
         json.strings("warnings", verdict->warnings);
+        json.strings("waived", verdict->waived);
         json.field("hardware", to_string(fleet::hardware_result(*verdict)));
         json.object("disk");
         write_assessment(json, verdict->disk);

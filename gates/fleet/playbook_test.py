@@ -19,7 +19,7 @@ PLAYBOOK = Path(__file__).resolve().parents[2] / "examples/fleet/qualify.yml"
 GOOD, SLOW, BAD_LINK, DOWN = "DB1.example.com", "../slow disk", "=bad'\"<b>$HOME", "down"
 NODE = """[ {id} != 4 ] || exec sleep 3600
 mount -t tmpfs none /run && mkdir /run/sshd && mount --bind {data} "$0/data" &&
-mount --bind "$0/hosts" /etc/hosts &&
+mount --bind "$0/hosts" /etc/hosts && echo db{id} >/proc/sys/kernel/hostname &&
 exec /usr/sbin/sshd -D -e -f "$0/sshd_config" -o ListenAddress={address}"""
 # The last line fails if a listener is still running.
 DRIVER = """cd "$0"; ansible-playbook -i inventory.json "$1" >ansible.log 2>&1; echo $? >status
@@ -56,7 +56,7 @@ def prepare(work: Path, promtact: str, duration: str) -> None:
                                "--election-timeout", "2s"]}}}))
     (work / "scenario.json").write_text(json.dumps({
         "seed": "1", "nodes": 4, "tick": "100ms", "steps": 18000,
-        "cluster": {"command": ["unshare", "--mount", "sh", "-c", NODE, str(work)],
+        "cluster": {"command": ["unshare", "--mount", "--uts", "sh", "-c", NODE, str(work)],
                     "ready": {"command": ["sh", "-c",
                                           "[ {id} = 4 ] || ssh-keyscan -t ed25519 {address}"]}},
         "faults": [

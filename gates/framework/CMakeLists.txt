@@ -8,7 +8,8 @@ promtact_library(gates SOURCES record/gate.cpp evidence/text_table.cpp evidence/
   record/diagnosis.cpp record/profile.cpp record/result_links.cpp record/synced_file.cpp
   host/host_name.cpp host/host_storage.cpp host/host_text.cpp record/temp_directory.cpp record/campaign.cpp
   record/campaign_writer.cpp runner/isolated.cpp runner/needs.cpp runner/runner.cpp record/accepted.cpp
-  evidence/freshness.cpp record/qualification.cpp evidence/compare.cpp evidence/evidence.cpp evidence/evidence_check.cpp
+  evidence/freshness.cpp record/result_folders.cpp evidence/compare.cpp evidence/evidence.cpp
+  evidence/evidence_check.cpp
   evidence/evidence_host.cpp evidence/evidence_pages.cpp evidence/evidence_section.cpp evidence/evidence_scores.cpp
   evidence/scoreboard.cpp evidence/scoreboard_catalogue.cpp evidence/scoreboard_check.cpp
   evidence/evidence_standing.cpp evidence/checkout_path.cpp evidence/evidence_overview.cpp
@@ -17,8 +18,9 @@ promtact_library(gates SOURCES record/gate.cpp evidence/text_table.cpp evidence/
   report/html_report.cpp report/storage_stack.cpp report/summary.cpp runner/resource_limits.cpp
   report/network_summary.cpp report/raft_timing.cpp host/disk_fingerprint.cpp
   report/host_verdict.cpp record/stored_verdict.cpp record/bucket_lines.cpp record/check.cpp report/path_checks.cpp
-  host/origin.cpp record/same_disk.cpp record/standing.cpp report/checklist.cpp report/verdict_of_runs.cpp
-  record/run_of_record.cpp record/three_rules.cpp record/unseen_flushes.cpp
+  host/origin.cpp host/place.cpp report/checklist.cpp record/stored_summary.cpp record/unseen_flushes.cpp
+  verdict/choice.cpp verdict/command_words.cpp verdict/judge.cpp verdict/old_runs.cpp verdict/past_runs.cpp
+  verdict/present.cpp verdict/standing.cpp verdict/whole_host.cpp
   record/roles.cpp report/findings.cpp report/diagnoses.cpp runner/volume_defect.cpp
   DEPENDS promtact::base PRIVATE nlohmann_json::nlohmann_json ZLIB::ZLIB)
 if(NOT TARGET promtact_gates) # left out, inside a project that lacks a dependency
@@ -38,9 +40,9 @@ endif()
 
 promtact_test(gates FILES evidence/format_test.cpp record/record_test.cpp record/schema_test.cpp
   host/host_facts_test.cpp record/campaign_test.cpp runner/runner_test.cpp runner/runner_kill_test.cpp
-  evidence/freshness_test.cpp record/qualification_test.cpp evidence/compare_test.cpp evidence/evidence_test.cpp
+  evidence/freshness_test.cpp record/result_folders_test.cpp evidence/compare_test.cpp evidence/evidence_test.cpp
   evidence/evidence_check_test.cpp evidence/scoreboard_test.cpp evidence/figure_lint_test.cpp
   evidence/svg_chart_test.cpp evidence/evidence_accept_test.cpp report/summary_test.cpp
-  record/storage_qualification_test.cpp report/network_summary_test.cpp evidence/checkout_path_test.cpp
-  report/host_verdict_test.cpp record/same_disk_test.cpp
+  report/network_summary_test.cpp evidence/checkout_path_test.cpp
+  report/host_verdict_test.cpp verdict/choice_test.cpp
   DEPENDS promtact::gates $<TARGET_NAME_IF_EXISTS:promtact_figure_lint>)

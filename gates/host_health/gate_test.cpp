@@ -9,7 +9,7 @@
 
 #include <promtact/base/choice.h>
 #include <promtact/base/unique_fd.hpp>
-#include <promtact/gates/host_verdict.hpp>
+#include <promtact/gates/runner.hpp>
 
 #include "confined.hpp"
 #include "host_health/gate.hpp"
@@ -170,7 +170,7 @@ TEST(HostHealthRules, APauseDuringAWriteIsNotBlamedOnTheDisk) {
         {"durable_write_latency", "ns", "", latency},
         {"slowest_write", "ns", "", Scalar{2000 * ms}},
         {"slowest_write_pause", "ns", "", Scalar{1990 * ms}}};
-    const HostVerdict verdict = recorded_host_verdict({.records = {record}});
+    const HostVerdict verdict = host_verdict({.records = {record}});
     EXPECT_EQ(verdict.overall().answer, Fitness::no);
     EXPECT_EQ(verdict.disk.answer, Fitness::unknown);
     EXPECT_THAT(verdict.overall().reason, HasSubstr("The host pauses"));

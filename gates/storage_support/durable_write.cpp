@@ -13,6 +13,7 @@
 
 #include <promtact/gates/disk_verdict.hpp>
 #include <promtact/gates/format.hpp>
+#include <promtact/gates/origin.hpp>
 #include <promtact/uring/block_writer.hpp>
 
 #include "framework/record/unseen_flushes_internal.hpp"
@@ -339,6 +340,7 @@ run_durable_writes(const GateContext& context, DurableTarget target, WriteMode m
         report.reason = "block " + std::to_string(*difference) +
                         " reads back differently from what was reported durable";
         report.remedy = "check the kernel log and the health of the device";
+        report.parameters.push_back({damaged_block_parameter, std::uint64_t{*difference}});
     } else if (hidden) {
         report.parameters.push_back({unseen_flushes_parameter, true});
         report.parameters.push_back({withheld_flushes_parameter, true});

@@ -42,9 +42,6 @@ struct FlushJudgement {
 /// Requires: !segments.empty(), every operations and idle_ns > 0
 FlushJudgement judge_flushes(std::span<const FlushSegment> segments);
 
-/// Marks a result of durable writes, or of a plug-pull test, that were made with a HiddenCache.
-inline constexpr const char* withheld_flushes_parameter = "flushes_withheld";
-
 /// A drive whose cache is on, below a queue that was set to "write through" and so sends no flush.
 struct HiddenCache {
     std::string drive{};

@@ -169,13 +169,15 @@ TEST(DiskVerdict, ALongRunFindsLateCreditExhaustionInABoundedSeries) {
 
 TEST(DiskVerdict, TheReportPlotsBothPatternsWithTheLimits) {
     const GateReport report = record_run(every(150, 2 * second));
-    const std::string html = html_report(
-        {.records =
-             {{.id = "durable_write_file",
-               .verdict = Verdict::pass,
-               .measurements = report.measurements,
-               .samples = report.samples}},
-         .directory = "/"});
+    RunOutcome outcome{
+        .records =
+            {{.id = "durable_write_file",
+              .verdict = Verdict::pass,
+              .measurements = report.measurements,
+              .samples = report.samples}},
+        .directory = "/"};
+    outcome.verdict = host_verdict(outcome);
+    const std::string html = html_report(outcome);
     for (const char* text :
          {"Overwrites over time", "Appends over time", "p99 limit 10ms", "stall limit 250ms",
           ">10s<", "TOO SLOW for etcd", "safety is untested"})

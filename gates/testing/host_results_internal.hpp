@@ -9,6 +9,7 @@
 #include <vector>
 
 #include <promtact/gates/network_summary.hpp>
+#include <promtact/gates/origin.hpp>
 
 #include "fake_gates_internal.hpp"
 
@@ -42,6 +43,46 @@ inline GateRecord disk_with(std::uint64_t latency_ns) {
         {"timed_interval", "ns", "made up", Scalar{250 * ms}}};
     record.samples = {{"durable_write_p50", "ns", std::vector<std::uint64_t>(60, latency_ns)}};
     return record;
+}
+
+inline GateRecord with_row(std::string_view gate, const char* id, CheckResult result) {
+    GateReport report;
+    add_check(report, {id, std::string("Title of ") + id, "2 s", "1 s", result, "move it"});
+    GateRecord record = ended(gate, result == CheckResult::fail ? Verdict::fail : Verdict::pass);
+    record.parameters = report.parameters;
+    return record;
+}
+
+inline GateRecord damaged_disk(std::uint64_t blocks) {
+    GateRecord record = ended("durable_write_file", Verdict::fail);
+    record.reason = "block 7 reads back differently";
+    record.parameters = {{damaged_block_parameter, std::uint64_t{7}}, {"operations", blocks}};
+    return record;
+}
+
+// Slow writes that waited behind another program.
+inline GateRecord disturbed_disk() {
+    GateReport report;
+    add_diagnosis(report, {Cause::neighbour, "dd", {}, "move dd", {"overwrite_p99"}, 900'000});
+    GateRecord record = disk_with(20 * ms);
+    record.parameters = report.parameters;
+    return record;
+}
+
+// A snapshot check that wrote in full, or as a harmless stream that found this size to be safe.
+inline GateRecord snapshots(CheckResult result, std::uint64_t safe_bytes = 0) {
+    GateRecord record = with_row("disk_at_work", "snapshot_stall", result);
+    record.measurements = {{"bytes_written", "bytes", "made up", Scalar{1 << 20}}};
+    if (safe_bytes == 0) return record;
+    record.parameters.push_back({"estimated", true});
+    record.measurements.push_back({"safe_snapshot_size", "bytes", "made up", Scalar{safe_bytes}});
+    return record;
+}
+
+// As the runner leaves it when there is no earlier run.
+inline RunOutcome judged(RunOutcome outcome) {
+    outcome.verdict = host_verdict(outcome);
+    return outcome;
 }
 
 struct MadePath {

@@ -11,7 +11,8 @@ if [[ ${3-} != private ]]; then
 fi
 job=$(realpath "$(dirname "$0")/../../examples/fleet/volume-job.yaml")
 work=$(mktemp -d)
-trap 'cd /; umount -l "$work"; rmdir "$work"' EXIT
+backing=
+trap 'cd /; umount -l "$work"; rmdir "$work"; rm -rf "$backing"' EXIT
 mount -t tmpfs none "$work"
 cd "$work"
 cp "$1" promtact # where an ordinary user can reach it
@@ -23,6 +24,13 @@ disk() {
   mkdir disk
   { "mkfs.$1" -q image && mount -o "loop,$2" image disk; } >/dev/null || skip "$1 on a loop device"
   chmod 777 disk
+}
+
+# on_a_disk: keeps ./image out of memory, where any verdict would be NOT qualified
+on_a_disk() {
+  [[ $(stat -fc %T /var/tmp) != tmpfs ]] || skip "a disk below /var/tmp"
+  backing=$(mktemp -d -p /var/tmp)
+  ln -s "$backing/image" image
 }
 
 # expect STATUS PATTERN COMMAND...
@@ -51,21 +59,79 @@ case $2 in
     expect 1 'p99 .* exceeds.*NOT qualified: ' promtact gates run direct_io --max-p99 1ns --duration 200ms
     ;;
   OneVerdict)
-    disk ext4 rw
+    on_a_disk; disk ext4 rw
     last_line() { "$@" 2>/dev/null | tail -n 1; }
     short=("${durable[@]}" direct_wal --directory disk)
     # A busy host can make even this short run find the disk too slow.
     expect 0 '^This host is (NOT qualified|undecided): ' last_line "${short[@]}"
-    expect 0 ' 0 failed.*checks above (failed.*--require-q.*NOT qualified|is undecided.*--require-q.*undecided)' \
-      "${short[@]}"
+    expect 0 ' 0 failed.*This host is (NOT qualified|undecided)' "${short[@]}"
     status=0
     "${short[@]}" --require-qualified --json >answer 2>progress || status=$?
     case $status in 1) word=no ;; 77) word=unknown ;; *) word="not exit $status" ;; esac
     expect 0 '"verdict": \{[^a-z]*"qualified": false,[^a-z]*"answer": "'"$word"'".*"untested"' cat answer
     expect 0 "\"exit_code\": $status," cat answer
-    # A verdict that rests on an earlier run names it.
-    expect 0 '(NOT qualified|undecided): .*[(]see .*Z-' last_line promtact gates run direct_wal --dir disk --verbose
+    # A run that does not test the disk reports the stored verdict.
+    expect 0 '(NOT qualified|undecided): .*(the run in .*Z-|too short)' \
+      last_line promtact gates run uring_probe --dir disk --verbose
     expect 1 '^This host is NOT qualified: tmpfs' last_line "${durable[@]}" --require-qualified
+    ;;
+  DamagedBlock) # which only the full class reaches
+    on_a_disk; disk ext4 rw
+    cc -shared -fPIC -o bad_block.so -x c - <<'END' || skip "a C compiler"
+#define _GNU_SOURCE
+#include <sys/syscall.h>
+#include <unistd.h>
+
+ssize_t pread(int fd, void* to, size_t size, off_t at) {
+    const off_t bad = 5000L * 4096;
+    const ssize_t got = syscall(SYS_pread64, fd, to, size, at);
+    if (got > 0 && at <= bad && bad < at + got) ((char*)to)[bad - at] ^= 1;
+    return got;
+}
+END
+    damaged=(env LD_PRELOAD="$work/bad_block.so" "${durable[@]}" direct_wal --directory disk --bulk-io force)
+    expect 1 'block 5000 reads back differently' "${damaged[@]}" --class full --for tikv
+    expect 1 "PASS +durable_write_file.*repeat .* --class full --for tikv --directory $work/disk .*NOT qualified" \
+      "${damaged[@]}" --require-qualified
+    expect 2 'cannot be waived' "${damaged[@]}" --waive durable_write_file
+    expect 0 'This host is NOT qualified: block 5000' promtact probe --directory disk
+    ;;
+  Waiver)
+    on_a_disk; disk ext4 rw
+    limited=(prlimit --nofile=200 promtact gates run host_health --duration 200ms --election-timeout 1m
+      --snapshot-size 16MiB --directory disk --host DB1.example.com)
+    expect 1 'host: +DB1.example.com.*again with.* --waive open_files' "${limited[@]}"
+    "${limited[@]}" --waive open_files --waive typo >log 2>&1 || [[ $? == 1 ]] # the host may be busy
+    expect 0 'warning: Open file limit .waived.*typo names no check.*; waived: open_files' cat log
+    expect 1 '^$' grep '^failed check: Open file' log
+    ;;
+  PresentState)
+    on_a_disk; disk ext4 rw
+    chmod 700 disk
+    expect 0 'This host is undecided: no run .* --directory' "${nobody[@]}" promtact probe --directory disk \
+      --snapshot-size 16MiB
+    expect 0 'NOT qualified: Open file limit is now 200' prlimit --nofile=200 promtact probe --directory disk \
+      --snapshot-size 16MiB
+    fallocate -l 250M disk/ballast
+    expect 0 'NOT qualified: Free space is now' promtact probe --directory disk
+    mount -o remount,ro disk
+    expect 0 'NOT qualified: Creating a file is now read-only' promtact probe --directory disk
+    expect 0 'NOT qualified: Creating a file is now read-only' "${nobody[@]}" promtact probe --directory disk
+    ;;
+  MemberWithData)
+    on_a_disk; disk ext4 rw
+    ip link set lo up
+    expect 3 "not qualified: no run .*--out $work/gates" "${serve[@]}" -data-dir disk/node -results gates
+    expect 1 '^$' test -e disk/node
+    # start PATTERN COMMAND...: stops the member once it has data and has logged the pattern
+    start() {
+      "${@:2}" -data-dir disk/node 2>log &
+      until [[ -e disk/node/member.json ]] && grep -q "$1" log; do kill -0 $! && sleep 0.05 || exit 1; done
+      kill $! && wait $!
+    }
+    start leader promtact serve "${serve[@]:3}"
+    start leader "${serve[@]}" -results gates
+    expect 0 'not qualified, but this member has data' cat log
     ;;
   KubernetesJob) # its arguments, as its user and without capabilities
     disk ext4 rw
@@ -117,17 +183,14 @@ case $2 in
     ;;
   Twins)
     [[ -f /etc/machine-id ]] || skip /etc/machine-id
-    truncate -s 320M image && mkdir disk
+    on_a_disk; truncate -s 320M image && mkdir disk
     echo 0123456789abcdef0123456789abcdef >id && mount --bind id /etc/machine-id
     # Whether the verdict of a run without a disk gate rests on an earlier measurement.
     later=(promtact gates run tla_model --directory disk --host later --json)
     ask() { "$@" env -u TLA2TOOLS_JAR -u TLA_TOOLS_JAR "${later[@]}" >answer 2>&1 || true; }
-    knows() { ask; grep -c -m 1 overwrite_p99 answer; }
-    # A failure, which a busy host may have measured, does follow the volume to a twin and through
-    # mkfs. Its row then has a date.
-    trusts() { ask "$@"; grep -v -z 'measured on 2' answer | grep -c -z overwrite_p99; }
+    knows() { ask "$@"; grep -c -m 1 overwrite_p99 answer; }
     loop=$(losetup --find --show image) || skip "a loop device"
-    trap 'cd /; umount -l "$work"; losetup -d "$loop"; rmdir "$work"' EXIT
+    trap 'cd /; umount -l "$work"; losetup -d "$loop"; rmdir "$work"; rm -r "$backing"' EXIT
     format() { wipefs -qa "$loop" && "mkfs.$1" -q "$loop" >/dev/null && mount "$loop" disk; }
     # The kernel closes the files of a ring a moment after its process has ended.
     unmount() { timeout 60 sh -c 'until umount disk 2>/dev/null; do sleep 0.05; done'; }
@@ -137,20 +200,19 @@ case $2 in
       expect 1 '^$' grep -rf id state
       unmount; mount "$loop" disk
       expect 0 1 knows
-      grep -q 'measured on 2' answer || expect 0 1 trusts
-      expect 1 0 trusts unshare --uts sh -c 'echo twin >/proc/sys/kernel/hostname; exec "$@"' sh
+      expect 1 0 knows unshare --uts sh -c 'echo twin >/proc/sys/kernel/hostname; exec "$@"' sh
       echo fedcba9876543210fedcba9876543210 >other
-      expect 1 0 trusts unshare --mount sh -c 'mount --bind other /etc/machine-id; exec "$@"' sh
+      expect 1 0 knows unshare --mount sh -c 'mount --bind other /etc/machine-id; exec "$@"' sh
       unmount; former=$loop
       loop=$(losetup --find --show image); losetup -d "$former"; mount "$loop" disk
       expect 0 1 knows # under a new device name
       unmount; format $kind
-      expect 1 0 trusts
+      expect 1 0 knows
       unmount
     done
     ;;
   SecondMachine) # in a checkout that has accepted the first
-    disk ext4 rw
+    on_a_disk; disk ext4 rw
     mkdir results
     on() { unshare --uts sh -c "echo $1"' >/proc/sys/kernel/hostname; exec "$@"' sh "${@:2}"; }
     brief=(promtact gates run uring_probe --directory disk)
@@ -161,9 +223,9 @@ case $2 in
     expect 0 "results/hosts/$host/" on db1 "${brief[@]}"
     mount -o remount,nobarrier disk
     expect 1 "results/hosts/$host-[0-9a-f]{6}/" on db2 "${durable[@]}" --directory disk
-    # The suffix must not hide the disk's failure after another change of name.
     mount -o remount,barrier disk
-    expect 0 'mounted with nobarrier' on db3 "${brief[@]}" --json
+    expect 0 'mounted with nobarrier' on db2 "${brief[@]}" --json
+    expect 0 '"answer": "unknown"' on db1 "${brief[@]}" --json # a clone inherits no failure
     ;;
   PodmanMask)
     disk ext4 rw
@@ -199,13 +261,14 @@ case $2 in
     ;;
   HostOnly)
     disk ext4 rw
-    promtact gates --host-only --dir disk --duration 200ms --json >answer 2>progress || [[ $? == 1 ]]
+    promtact gates --host-only --dir disk --duration 200ms --json >answer 2>progress || [[ $? =~ ^(1|77)$ ]]
+    expect 0 '"exit_code": (1|77),' cat answer # it is too short to qualify
     expect 0 'hardware_health.*direct_wal.*durable_write_file.*host_health.*disk_at_work.*link_delay' grep '"id"' answer
     expect 1 '^$' grep -E '"id": "(raft|seed|engine|cluster|linear|crash|tla)' answer
     expect 3 'not qualified' "${serve[@]}" -data-dir disk/node
     ;;
   Overlays)
-    disk ext4 rw
+    on_a_disk; disk ext4 rw
     mkdir disk/{lower,upper,work} over
     layers=lowerdir=disk/lower,upperdir=disk/upper,workdir=disk/work
     mount -t overlay -o $layers,volatile none over || skip overlayfs
@@ -215,7 +278,7 @@ case $2 in
     mount -t overlay -o lowerdir=disk/lower,upperdir=disk/upper2,workdir=disk/work2 none over
     expect 0 'flushes +reach loop' "${durable[@]}" --directory over
     umount -l disk
-    expect 3 'measured an overlay on device loop' "${serve[@]}" -data-dir over/node
+    expect 3 'not qualified' "${serve[@]}" -data-dir over/node
     expect 77 'plug-pull in this directory.*flushes +not verified.*p99' "${durable[@]}" --directory over
     ;;
   Btrfs)

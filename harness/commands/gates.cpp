@@ -27,9 +27,9 @@
 #include <promtact/gates/compare.hpp>
 #include <promtact/gates/host_catalog.hpp>
 #include <promtact/gates/qualification.hpp>
+#include <promtact/gates/report.hpp>
 #include <promtact/gates/result_links.hpp>
 #include <promtact/gates/runner.hpp>
-#include <promtact/gates/standing.hpp>
 #include <promtact/harness/command.hpp>
 #include <promtact/harness/flags.hpp>
 #include <promtact/harness/word.hpp>
@@ -38,6 +38,7 @@
 #include "commands/gates_checkpoint.hpp"
 #include "commands/gates_peer.hpp"
 #include "commands/gates_profile.hpp"
+#include "commands/gates_repeat.hpp"
 #include "commands/gates_summary.hpp"
 #include "commands/gates_text.hpp"
 #include "commands/gates_watch.hpp"
@@ -73,33 +74,34 @@ usage:
 `promtact gates run -h` lists the flags of a run; each other verb has its own -h.
 
 exit codes:
-  0    done; run: no gate failed, and with --require-qualified the host is qualified
-  1    a gate failed or broke, or the results could not be written
+  0    done; run: the host is qualified, or the named gates passed
+  1    run: the host is not qualified, a gate failed, or the results could not be written
   2    bad flag, unknown verb or gate, or a missing directory
-  77   run: a named gate (any with --strict) is unsupported, denied or blocked
+  77   run: the host is undecided, or a named gate could not run
 )";
 
 constexpr std::string_view run_footer =
-    R"(A gate that is unsupported, denied or blocked counts as not run. Such a gate makes the
-run exit 77 only with --strict, or if it was asked for by name, --peer or --max-p99.
+    R"(The exit code tells the host's verdict. A run of named gates, or with --network-only,
+exits by those gates instead, unless it has --require-qualified.
+A gate that is unsupported, denied or blocked counts as not run.
 The gates that a named gate requires run first.
 Results and report.html go to results/hosts if ./results exists, else to
 ~/.local/state/promtact/hosts.
 
 examples:
   promtact gates --host-only --directory /var/lib/data
-  promtact gates --host-only --directory /var/lib/data --peer 10.0.0.2 --require-qualified
+  promtact gates --host-only --directory /var/lib/data --peer 10.0.0.2
+  promtact gates --host-only --directory /var/lib/data --waive open_files
   promtact gates --host-only --directory /var/lib/data --for consul --snapshot-size 1GiB
   promtact gates run durable_write_file --directory /var/lib/data --duration 10m --max-p99 10ms
   promtact gates run --host my-server --class full --directory /var/lib/data
 
 exit codes:
-  0    all passed, or not run in a whole campaign without --strict
-  1    a gate failed or broke, or the results could not be written;
-       with --require-qualified also if the disk or the network is unfit
+  0    the host is qualified, or the named gates passed
+  1    the host is not qualified, a gate failed, a named gate broke,
+       or the results could not be written
   2    bad flag, unknown gate, or a missing directory
-  77   not run: unsupported, denied or blocked;
-       with --require-qualified also if the run cannot tell
+  77   the host is undecided, or a named gate (any with --strict) was not run
   128+n  ended by signal n; nothing was written
 )";
 
@@ -137,6 +139,7 @@ struct RunOptions {
     PeerFlags peers{};
     ProfileFlags profile{};
     std::vector<std::string> gates{};
+    std::vector<std::string> waived{};
 };
 
 int fail(std::string_view command, std::string_view message, int code) {
@@ -152,7 +155,8 @@ int print_text(const std::string& text) {
 }
 
 void add_run_flags(FlagSet& flags, RunOptions& options) {
-    flags.text("host=NAME", options.host, "slug that names this host in results; default: derived");
+    flags.text(
+        "host=NAME", options.host, "name of this host in the results; default: from its CPU");
     flags.text("out=DIR", options.out, "folder that holds one folder of campaigns per host");
     flags.text(
         "checkpoint=FILE", options.checkpoint,
@@ -169,7 +173,11 @@ void add_run_flags(FlagSet& flags, RunOptions& options) {
         "--class full");
     flags.flag("strict", options.strict, "exit 77 when a gate of a whole campaign is not run");
     flags.flag(
-        "require-qualified", options.require_qualified, "exit 0 only if the host is qualified");
+        "require-qualified", options.require_qualified,
+        "exit by the verdict, also with named gates");
+    flags.texts(
+        "waive=CHECK", options.waived,
+        "accept that this check fails; the verdict shows the waiver");
     flags.flag("verbose", options.verbose, "print every check and measurement");
     flags.flag("json", options.json, "print one JSON object instead of lines");
     flags.text(
@@ -194,8 +202,8 @@ void add_run_flags(FlagSet& flags, RunOptions& options) {
     flags.text("seed=SEED", options.seed, "seed of every random choice");
     flags.positionals("GATE", options.gates, 0, 64, "gates to run; default: all of the class");
     flags.common(
-        {"host-only", "directory", "for", "duration", "require-qualified", "peer", "token",
-         "snapshot-size", "bulk-io", "verbose"});
+        {"host-only", "directory", "for", "duration", "waive", "peer", "token", "snapshot-size",
+         "bulk-io", "verbose"});
     flags.footer(run_footer);
 }
 
@@ -204,6 +212,14 @@ std::optional<std::string> contradiction(const RunOptions& options) {
     if (!options.host.empty()) {
         if (const Result<void> named = gates::check_host_name(options.host); !named)
             return "--host: " + named.error().context;
+    }
+    for (const std::string& check : options.waived) {
+        if (check.empty() ||
+            check.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789_") != check.npos)
+            return "--waive takes the name of one check, such as open_files; repeat it for more";
+        if (!gates::can_be_waived(check))
+            return "--waive: " + check +
+                   " cannot be waived, because a host that fails it may lose data";
     }
     if (options.network_only) {
         if (options.peers.addresses.empty()) return "--network-only needs --peer";
@@ -296,20 +312,41 @@ class Printer final : public gates::RunnerObserver {
     std::chrono::nanoseconds shown_{};
 };
 
-int exit_code_of(
-    const RunOptions& options, const std::vector<gates::GateRecord>& records,
-    gates::Fitness answer) {
-    if (options.require_qualified && answer == gates::Fitness::no) return 1;
-    bool grey = options.require_qualified && answer != gates::Fitness::yes;
-    for (const gates::GateRecord& record : records) {
+// The ids of the checks that a gate failed.
+std::vector<std::string> failed_checks(const gates::GateRecord& record) {
+    std::vector<std::string> ids;
+    for (const gates::Check& row : gates::recorded_checks(record.parameters))
+        if (row.result == gates::CheckResult::fail) ids.push_back(row.id);
+    return ids.empty() ? std::vector{record.id} : ids;
+}
+
+// By its own verdict, less what the operator has waived.
+int exit_code_of(const gates::GateRecord& record, const gates::HostVerdict& verdict) {
+    if (record.verdict != gates::Verdict::fail) return gates::exit_code(record.verdict);
+    if (record.id == "peer_network") return verdict.network.answer == gates::Fitness::yes ? 0 : 1;
+    const auto waived = [&](const std::string& id) {
+        return std::ranges::count(verdict.waived, id) > 0;
+    };
+    return std::ranges::all_of(failed_checks(record), waived) ? 0 : 1;
+}
+
+int exit_code_of(const RunOptions& options, const gates::RunOutcome& outcome) {
+    const gates::Fitness answer = outcome.verdict.overall().answer;
+    const bool named_only = !options.host_only && (options.network_only || !options.gates.empty());
+    const bool by_verdict = options.require_qualified || !named_only;
+    if (by_verdict && answer == gates::Fitness::no) return 1;
+    bool open = by_verdict && answer != gates::Fitness::yes;
+    for (const gates::GateRecord& record : outcome.records) {
+        const int code = exit_code_of(record, outcome.verdict);
+        // A gate of the host that gave no answer, or that another program disturbed, is in the
+        // verdict.
+        if (code == 1 && !(by_verdict && gates::decides_the_verdict(record))) return 1;
         const bool named =
-            record.id == "peer_network" ||
-            std::find(options.gates.begin(), options.gates.end(), record.id) != options.gates.end();
+            record.id == "peer_network" || std::ranges::count(options.gates, record.id) > 0;
         const bool limited = !options.max_p99.empty() && record.id == latency_gate;
-        if (gates::exit_code(record.verdict) == 1) return 1;
-        grey = grey || (gates::is_grey(record.verdict) && (named || limited || options.strict));
+        open = open || (code == 77 && (named || limited || options.strict));
     }
-    return grey ? 77 : 0;
+    return open ? 77 : 0;
 }
 
 Result<gates::RunnerConfig>
@@ -352,6 +389,7 @@ config_of(const RunOptions& options, std::span<const std::string> arguments) {
     config.html_report = true;
     config.hosts = options.out;
     config.host = options.host;
+    config.waived = options.waived;
     config.run = run_record(arguments);
     return config;
 }
@@ -399,15 +437,10 @@ void link_checkout_results(const fs::path& hosts) {
         fail("run", "other directories need --results: " + describe(linked.error()), 0);
 }
 
-// A rerun writes as much as the failure that it is to clear.
-void plan_bulk_io(std::span<const gates::GateEntry* const> plan, gates::RunnerConfig& config) {
-    gates::GateOptions& options = config.options;
+void announce_bulk_io(
+    std::span<const gates::GateEntry* const> plan, const gates::GateOptions& options) {
     const auto writes = [](const auto* entry) { return entry->info->id == "disk_at_work"; };
     if (options.bulk_io == gates::BulkIo::skip || std::ranges::none_of(plan, writes)) return;
-    std::vector<fs::path> folders = config.results;
-    gates::add_result_folder(folders, config.hosts);
-    options.bytes_to_clear = gates::bytes_to_clear(gates::recorded_outcome(
-        options.profile, options.directory.empty() ? config.hosts : options.directory, folders));
     const std::vector<std::uint64_t> sizes = gates::snapshot_sizes(options);
     const std::string text = "disk_at_work will write up to " +
                              std::to_string(gates::bulk_bytes_max(options) >> 20) + " MiB, " +
@@ -455,13 +488,16 @@ int run_command(std::span<const std::string> arguments) {
     if (!continued) return fail("run", "--checkpoint: " + describe(continued.error()), 2);
     config->continued = *continued;
 
-    if (continued->empty()) plan_bulk_io(*plan, *config);
+    if (continued->empty()) announce_bulk_io(*plan, config->options);
+    const RepeatCommands repeat = repeat_commands(words, options.gates, *config);
+    config->command = repeat.host;
+    config->path_command = repeat.paths;
     const SummaryOptions summary{
         .dirty = config->run.dirty || config->run.commit == "unknown",
         .verbose = options.verbose,
         .unfinished = !options.checkpoint.empty() && continued->empty(),
-        .must_qualify = options.require_qualified,
-        .shown = verdict_so_far(*continued)};
+        .shown = verdict_so_far(*continued),
+        .root_command = repeat.root};
     Printer printer(plan->size(), longest_id(*plan), !options.json);
     const Result<gates::RunOutcome> outcome = gates::run_gates(*config, printer);
     printer.clear();
@@ -471,10 +507,9 @@ int run_command(std::span<const std::string> arguments) {
         return 128 + outcome->stopped_by;
     }
     link_checkout_results(config->hosts);
-    const gates::HostVerdict verdict = gates::host_verdict(*outcome);
-    const int code = exit_code_of(options, outcome->records, verdict.overall().answer);
-    const std::string text = options.json ? outcome_json(*outcome, verdict, summary.dirty, code)
-                                          : outcome_summary(*outcome, verdict, summary);
+    const int code = exit_code_of(options, *outcome);
+    const std::string text = options.json ? outcome_json(*outcome, summary.dirty, code)
+                                          : outcome_summary(*outcome, summary);
     if (print_text(text) != 0) return 1;
     const Result<void> saved = write_checkpoint(options.checkpoint, outcome->campaign);
     return saved ? code : fail("run", "--checkpoint: " + describe(saved.error()), 1);
@@ -493,12 +528,14 @@ int list_command(std::span<const std::string> arguments) {
 std::optional<SeenControl> last_control(const std::vector<fs::path>& folders, std::string_view id) {
     std::optional<SeenControl> newest;
     for (const fs::path& folder : folders) {
-        for (const gates::CampaignName& name : gates::list_campaigns(folder)) {
+        std::vector<gates::CampaignName> names = gates::list_campaigns(folder);
+        std::ranges::sort(names, std::greater{}, &gates::CampaignName::campaign);
+        for (const gates::CampaignName& name : names) {
+            if (newest && newest->campaign >= name.campaign) break;
             const auto campaign = gates::load_campaign(folder / name.host / name.campaign);
             if (!campaign) continue;
             for (const gates::GateRecord& record : campaign->records) {
-                if (record.id != id || !record.control.has_value()) continue;
-                if (!newest.has_value() || newest->campaign < name.campaign)
+                if (record.id == id && record.control.has_value())
                     newest = SeenControl{name.host, name.campaign, record};
             }
         }

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <set>
 #include <sstream>
 #include <system_error>
 #include <utility>
@@ -17,11 +18,12 @@
 #include <promtact/base/process.hpp>
 #include <promtact/base/shell_word.hpp>
 #include <promtact/base/terminal.hpp>
+#include <promtact/base/text.hpp>
 #include <promtact/gates/format.hpp>
 #include <promtact/gates/network_summary.hpp>
+#include <promtact/gates/origin.hpp>
 #include <promtact/gates/report.hpp>
 #include <promtact/gates/report_words.hpp>
-#include <promtact/gates/standing.hpp>
 #include <promtact/gates/text_table.hpp>
 #include <promtact/harness/word.hpp>
 
@@ -52,16 +54,18 @@ Colour colour_of(gates::Verdict verdict) {
     return gates::is_grey(verdict) ? Colour::grey : Colour::red;
 }
 
-// `make gates HOST_ONLY=1` builds promtact-host and no promtact.
+// `make gates` installs nothing, and with HOST_ONLY=1 it builds promtact-host and no promtact.
 std::string with_built_program(std::string advice) {
     constexpr std::string_view usual = "promtact";
     const std::filesystem::path self = process::this_program();
     std::error_code absent;
-    if (self.filename() != "promtact-host" || exists(self.parent_path() / usual, absent))
-        return advice;
+    const bool alone =
+        self.filename() == "promtact-host" && !exists(self.parent_path() / usual, absent);
+    if (!alone && !environment_value("PROMTACT_MAKE_COMMAND")) return advice;
+    const std::string program = printable(shell_word(self.string()));
     for (auto at = advice.find("promtact gates"); at != std::string::npos;
-         at = advice.find("promtact gates", at))
-        advice.insert(at + usual.size(), "-host");
+         at = advice.find("promtact gates", at + program.size()))
+        advice.replace(at, usual.size(), program);
     return advice;
 }
 
@@ -307,8 +311,7 @@ section_text(const std::string& title, const std::vector<gates::NamedFact>& line
 
 std::string measurements_text(const gates::RunOutcome& outcome, bool verbose) {
     std::string text;
-    const gates::RunOutcome shown = gates::with_standing_measurements(outcome);
-    for (gates::StorageSummary& summary : gates::summarize_storage(shown)) {
+    for (gates::StorageSummary& summary : gates::summarize_storage(outcome)) {
         const bool in_verdict = !verbose && summary.qualification;
         if (in_verdict && summary.power_loss_safe != true) summary.power_loss.clear();
         std::vector<gates::NamedFact> lines = summary.lines();
@@ -319,7 +322,7 @@ std::string measurements_text(const gates::RunOutcome& outcome, bool verbose) {
         }
         text += section_text("Storage", lines, verbose);
     }
-    for (const auto& section : gates::summarize_network(shown).sections())
+    for (const auto& section : gates::summarize_network(outcome).sections())
         text += section_text(section.title, section.lines, verbose);
     return text;
 }
@@ -328,6 +331,7 @@ std::string measurements_text(const gates::RunOutcome& outcome, bool verbose) {
 // away, so the rows that only it has shown get their remedy again.
 std::string open_checks_text(const gates::HostVerdict& verdict, const SummaryOptions& options) {
     std::string text;
+    std::set<std::string> waivable;
     for (const gates::Check& row : verdict.checks) {
         if (row.result < gates::CheckResult::warning) continue;
         text +=
@@ -335,35 +339,31 @@ std::string open_checks_text(const gates::HostVerdict& verdict, const SummaryOpt
         const bool earlier = options.shown && std::ranges::count(options.shown->checks, row) > 0;
         if (earlier && !row.remedy.empty())
             text += "  to do: " + as_the_user_types(printable(row.remedy)) + "\n";
+        if (row.result == gates::CheckResult::fail && gates::can_be_waived(row.id))
+            waivable.insert(row.id);
+    }
+    std::string flags;
+    for (const std::string& id : waivable)
+        flags += " --waive " + printable(id);
+    if (!flags.empty() && environment_value("PROMTACT_MAKE_COMMAND"))
+        flags = " WAIVE='" + printable(strings::joined(waivable, " ")) + "'";
+    if (!flags.empty()) text += "to accept a failed check, run again with" + flags + "\n";
+    if (!verdict.advice.empty())
+        text += "note: " + with_built_program(printable(verdict.advice)) + "\n";
+    return text;
+}
+
+// A mistyped name waives nothing.
+std::string idle_waivers_text(const gates::RunOutcome& outcome) {
+    std::string text;
+    for (const std::string& id : outcome.settings.waived) {
+        if (std::ranges::count(outcome.verdict.checks, id, &gates::Check::id) == 0)
+            text += "note: --waive " + id + " names no check of this run\n";
     }
     return text;
 }
 
-// sudo has its own PATH and HOME, so the command names the program and the results in full.
-std::string command_for_root(const gates::RunOutcome& outcome, std::span<const std::string> ids) {
-    std::string make = environment_value("PROMTACT_MAKE_COMMAND").value_or("");
-    if (!make.empty()) return make;
-    std::string command = shell_word(process::this_program().string()) + " gates run";
-    for (const std::string& id : ids)
-        command += " " + id;
-    if (outcome.records.back().sample == "full") command += " --class full";
-    return command + " --directory " + shell_word(outcome.directory.string()) + " --out " +
-           shell_word(outcome.campaign.parent_path().parent_path().string()) + " --host " +
-           outcome.host + outcome.profile.flags();
-}
-
-// gate_line() leaves the reason of an undecided check to the checklist, in which an earlier result
-// may stand instead.
-bool reason_is_unsaid(const GateRecord& record, const gates::HostVerdict& verdict) {
-    return std::ranges::any_of(gates::recorded_checks(record.parameters), [&](const auto& own) {
-        const auto row = std::ranges::find(verdict.checks, own.id, &gates::Check::id);
-        return own.result == gates::CheckResult::unknown &&
-               (row == verdict.checks.end() || row->result != own.result);
-    });
-}
-
-std::string gates_not_run_text(
-    const gates::RunOutcome& outcome, const gates::HostVerdict& verdict, bool continued) {
+std::string gates_not_run_text(const gates::RunOutcome& outcome, const SummaryOptions& options) {
     const bool root_helps =
         ::geteuid() != 0 &&
         std::ranges::count(outcome.records, gates::Verdict::denied, &GateRecord::verdict) > 0;
@@ -374,7 +374,7 @@ std::string gates_not_run_text(
         if (!gates::is_grey(record.verdict)) continue;
         if (root_helps && record.verdict != gates::Verdict::unsupported) {
             for_root.push_back(record.id);
-        } else if (continued || reason_is_unsaid(record, verdict)) {
+        } else if (options.shown) {
             text += "not run: " + record.id + ": " +
                     as_the_user_types(record.reason.substr(0, record.reason.find('\n'))) + "\n";
         } else {
@@ -385,11 +385,12 @@ std::string gates_not_run_text(
     if (for_root.empty()) return text;
     return text + "not run without root: " + joined(for_root) + "\n  to run them" +
            (process::find_program("sudo") ? ": sudo " : " as root: ") +
-           printable(command_for_root(outcome, for_root)) + "\n";
+           printable(environment_value("PROMTACT_MAKE_COMMAND").value_or(options.root_command)) +
+           "\n";
 }
 
 // The checklist has given the reasons, so this names only the rows that decide.
-std::string last_line(const gates::HostVerdict& verdict) {
+std::string short_verdict(const gates::HostVerdict& verdict) {
     const gates::Fitness answer = verdict.overall().answer;
     if (!verdict.partial_text().empty()) return verdict.headline();
     if (answer == gates::Fitness::yes) {
@@ -409,21 +410,18 @@ std::string last_line(const gates::HostVerdict& verdict) {
     return "This host is " + gates::answer_text(answer) + ": see " + joined(titles) + " above";
 }
 
-// "0 failed" would seem to contradict "NOT qualified".
-std::string
-why_not_qualified(const Counts& counts, const gates::HostVerdict& verdict, bool must_qualify) {
-    const gates::Fitness answer = verdict.overall().answer;
-    if (counts.failed > 0 || answer == gates::Fitness::yes) return {};
-    if (!verdict.partial_text().empty()) {
-        return must_qualify
-                   ? "\n         --require-qualified asks about the whole profile, for which "
-                     "the host is undecided"
-                   : "";
+std::string last_line(const gates::RunOutcome& outcome, bool verbose) {
+    const gates::HostVerdict& verdict = outcome.verdict;
+    std::string text = verbose ? verdict.headline() : short_verdict(verdict);
+    if (!verdict.waived.empty()) text += "; " + verdict.waived_text();
+    for (const GateRecord& record : outcome.records) {
+        if (const std::string drives = gates::parameter_of(record, "unread_drives");
+            !drives.empty()) {
+            text += "; the health of " + drives +
+                    " was not read: " + gates::parameter_of(record, "unread_drives_remedy");
+        }
     }
-    return std::string("\n         no gate failed in this run, but at least one of the host's "
-                       "checks above ") +
-           (answer == gates::Fitness::no ? "failed" : "is undecided") +
-           "\n         with --require-qualified, only a qualified host gives exit code 0";
+    return printable(text) + "\n";
 }
 
 } // namespace
@@ -460,16 +458,15 @@ std::string gate_line(const GateRecord& record, std::size_t id_width, bool colou
     return line;
 }
 
-std::string outcome_summary(
-    const gates::RunOutcome& outcome, const gates::HostVerdict& verdict,
-    const SummaryOptions& options) {
+std::string outcome_summary(const gates::RunOutcome& outcome, const SummaryOptions& options) {
+    const gates::HostVerdict& verdict = outcome.verdict;
     const bool verbose = options.verbose;
     std::string headline = "\n";
     if (!options.unfinished) {
-        headline += open_checks_text(verdict, options) +
-                    gates_not_run_text(outcome, verdict, options.shown.has_value());
+        headline += open_checks_text(verdict, options) + idle_waivers_text(outcome) +
+                    gates_not_run_text(outcome, options);
     }
-    headline += printable(verbose ? verdict.headline() : last_line(verdict)) + "\n";
+    headline += last_line(outcome, verbose);
     std::string text = checklist_text(news_of(verdict, outcome, options), verbose);
     if (!options.shown || verbose) text += measurements_text(outcome, verbose);
     if (!options.unfinished) {
@@ -478,11 +475,10 @@ std::string outcome_summary(
                 std::to_string(counts.failed) + " failed" +
                 (counts.errors > 0 ? ", " + std::to_string(counts.errors) + " in error" : "") +
                 (counts.vacuous > 0 ? ", " + std::to_string(counts.vacuous) + " vacuous" : "") +
-                (counts.grey > 0 ? ", " + std::to_string(counts.grey) + " not run" : "") +
-                why_not_qualified(counts, verdict, options.must_qualify);
+                (counts.grey > 0 ? ", " + std::to_string(counts.grey) + " not run" : "");
     }
     if (!options.shown) {
-        text += "\nprofile: " + verdict.profile.text() +
+        text += "\nhost:    " + outcome.host + "\nprofile: " + verdict.profile.text() +
                 "\nresults: " + printable(outcome.campaign.string());
     }
     text += "\nreport:  " + printable((outcome.campaign / "report.html").string()) + "\n";
@@ -507,14 +503,12 @@ std::filesystem::path default_directory(std::string_view command) {
     return directory;
 }
 
-std::string outcome_json(
-    const gates::RunOutcome& outcome, const gates::HostVerdict& verdict, bool dirty,
-    int exit_code) {
+std::string outcome_json(const gates::RunOutcome& outcome, bool dirty, int exit_code) {
     const Counts counts = count(outcome.records);
     JsonWriter json;
     json.field("schema", "promtact.gates-run/1");
     json.field("host", outcome.host);
-    add_verdict(json, verdict);
+    add_verdict(json, outcome.verdict);
     json.field("campaign", outcome.campaign.string());
     json.field_bool("acceptable", !dirty);
     json.field("passed", counts.passed);

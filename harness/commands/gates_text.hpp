@@ -27,16 +27,13 @@ struct SummaryOptions {
     bool dirty = false;
     bool verbose = false;    // otherwise only what needs attention, and the main measurements
     bool unfinished = false; // a later run will add gates to the campaign, and count them all
-    bool must_qualify = false;
     std::optional<gates::HostVerdict> shown{}; // by the run that this one continues
+    std::string root_command{};                // repeats the run under sudo
 };
 /// The checks, the storage and network summaries, the count of gates, where the results are,
 /// what needs attention or was not run, and the verdict as the last line.
-std::string outcome_summary(
-    const gates::RunOutcome& outcome, const gates::HostVerdict& verdict,
-    const SummaryOptions& options);
-std::string outcome_json(
-    const gates::RunOutcome& outcome, const gates::HostVerdict& verdict, bool dirty, int exit_code);
+std::string outcome_summary(const gates::RunOutcome& outcome, const SummaryOptions& options);
+std::string outcome_json(const gates::RunOutcome& outcome, bool dirty, int exit_code);
 
 /// gates::default_storage_directory(), with a note on stderr if that is not the current directory.
 std::filesystem::path default_directory(std::string_view command);

@@ -8,16 +8,20 @@
 #include <fmt/format.h>
 
 #include <promtact/base/build_info.hpp>
+#include <promtact/base/durations.hpp>
 #include <promtact/base/env.hpp>
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/process.hpp>
 #include <promtact/base/terminal.hpp>
+#include <promtact/base/text.hpp>
 #include <promtact/gates/disk_verdict.hpp>
 #include <promtact/gates/gate.hpp>
+#include <promtact/gates/present_limits.hpp>
 #include <promtact/gates/qualification.hpp>
 #include <promtact/gates/report.hpp>
 #include <promtact/gates/result_links.hpp>
 #include <promtact/gates/runner.hpp>
+#include <promtact/gates/standing.hpp>
 #include <promtact/harness/command.hpp>
 #include <promtact/harness/flags.hpp>
 #include <promtact/harness/word.hpp>
@@ -34,7 +38,7 @@ namespace {
 
 constexpr std::string_view probe_footer =
     R"(Prints one line with platform, toolchain and entries, one line with PASS (or FAIL, on
-stderr), whether earlier runs of the gates qualify this host, and what it offers to them: each fact
+stderr), whether this host is still qualified, and what it offers to them: each fact
 with yes, no or unknown, the evidence, and what to do about it. Needs no privilege; what this user
 cannot see is unknown. Its temporary files and namespaces disappear when it exits.
 
@@ -99,16 +103,60 @@ gates::GateReport ask_hardware(const gates::GateOptions& options) {
         .value_or({.verdict = gates::Verdict::error});
 }
 
-/// What `serve -require-qualified` would decide, if the gates had recorded that reading.
-void add_qualification(probe::Report& report, const gates::Qualification& answer) {
+struct Answer {
+    gates::HostVerdict verdict{};
+    std::vector<std::string> other_profiles{};
+};
+
+/// The stored verdict, with what may have changed since: the volume, the limits and the hardware.
+Answer present_answer(
+    const gates::GateOptions& options, std::span<const std::filesystem::path> folders,
+    const gates::GateReport& hardware) {
+    Answer answer;
+    gates::HostVerdict& verdict = answer.verdict;
+    verdict =
+        gates::present_verdict(options.profile, options.directory, folders, &answer.other_profiles);
+    std::vector<gates::Check> rows = gates::present_limits(options.directory, options.profile);
+    if (const auto defect = gates::find_volume_defect(options.directory, true))
+        rows.insert(rows.begin(), gates::recorded_checks(defect->parameters).front());
+    std::ranges::copy(gates::recorded_checks(hardware.parameters), std::back_inserter(rows));
+    for (gates::Check& row : rows) {
+        if (row.result != gates::CheckResult::not_run && row.result != gates::CheckResult::unknown)
+            verdict.add_reading(std::move(row));
+    }
+    return answer;
+}
+
+void add_qualification(probe::Report& report, const Answer& answer) {
     probe::Section section(report, "storage");
-    if (answer.qualified) return section.yes("qualified", answer.reason);
-    section.no("qualified", answer.reason);
+    const gates::Qualification overall = gates::qualification_of(answer.verdict);
+    if (overall.qualified) {
+        section.yes("qualified", overall.reason);
+    } else {
+        section.no("qualified", overall.reason);
+    }
+    if (const std::uint64_t bytes = answer.verdict.safe_snapshot_bytes)
+        section.yes("safe_snapshot_size", format_size(Bytes{bytes}));
+    if (!answer.other_profiles.empty())
+        section.yes("other_profiles", strings::joined(answer.other_profiles, "; "));
+}
+
+std::string answer_lines(const Answer& answer) {
+    const gates::HostVerdict& verdict = answer.verdict;
+    std::string text =
+        printable("This host is " + gates::host_answer(gates::qualification_of(verdict)));
+    if (verdict.safe_snapshot_bytes > 0 && !verdict.qualified_for_safe_size) {
+        text += "\nSnapshots of up to " + format_size(Bytes{verdict.safe_snapshot_bytes}) +
+                " would be safe; test that with --snapshot-size";
+    }
+    for (const std::string& other : answer.other_profiles)
+        text += "\nAnother run found it " + printable(other);
+    return text;
 }
 
 void collect(
-    probe::Report& report, const std::filesystem::path& directory,
-    const gates::Qualification& answer, const gates::GateReport& hardware) {
+    probe::Report& report, const std::filesystem::path& directory, const Answer& answer,
+    const gates::GateReport& hardware) {
     const probe::Roots roots;
     probe::add_kernel(report, roots);
     probe::add_privileges(report, roots);
@@ -194,12 +242,11 @@ int run_probe(std::span<const std::string> arguments) {
         .toolchain = toolchain(),
         .entries = options.entries,
         .setup_error = setup_error(options.entries)};
-    gates::Qualification answer;
+    Answer answer;
     if (options.report || options.json) {
-        answer = gates::qualify_storage_for(*profile, directory, searched_folders(options.results));
-        const auto hardware = ask_hardware({.directory = directory, .profile = *profile});
-        if (hardware.verdict == gates::Verdict::fail)
-            answer = {.reason = "its hardware now reports a fault: " + hardware.reason};
+        const gates::GateOptions asked{.directory = directory, .profile = *profile};
+        const gates::GateReport hardware = ask_hardware(asked);
+        answer = present_answer(asked, searched_folders(options.results), hardware);
         collect(report, directory, answer, hardware);
     }
     if (options.json) {
@@ -207,9 +254,9 @@ int run_probe(std::span<const std::string> arguments) {
     } else {
         print_verdict(report);
         const bool coloured = wants_colour(stdout);
-        const std::string first = "This host is " + printable(gates::host_answer(answer));
         if (options.report)
-            std::fputs((first + "\n\n" + probe::as_text(report, coloured)).c_str(), stdout);
+            std::fputs(
+                (answer_lines(answer) + "\n\n" + probe::as_text(report, coloured)).c_str(), stdout);
     }
     return report.setup_error.empty() ? 0 : 1;
 }

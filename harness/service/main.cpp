@@ -15,6 +15,7 @@
 #include <promtact/base/durations.hpp>
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/job_limits.hpp>
+#include <promtact/base/list_directory.hpp>
 #include <promtact/base/log.hpp>
 #include <promtact/base/log_queue.hpp>
 #include <promtact/base/text.hpp>
@@ -64,7 +65,8 @@ struct ServeFlags {
             "how to write the WAL; pwrite also keeps client sockets off io_uring");
         flags.choice("log-level", log_level, {"info", "warn"}, "least severe events to log");
         flags.flag(
-            "require-qualified", require_qualified, "start only if the gates qualified the disk");
+            "require-qualified", require_qualified,
+            "make the first start only on a qualified host; later, warn");
         flags.text("results=DIRS", results, "folders with gate results, separated by colons");
         flags.text(
             "snapshot-size=SIZE", snapshot_size,
@@ -193,13 +195,22 @@ struct ServeFlags {
     }
 };
 
+// A member that has data is part of a cluster, which must not lose it to a kernel update or a
+// rerun.
 Result<void> require_qualified_disk(
     const gates::Profile& profile, const std::string& data_dir, const std::string& results) {
     const gates::Qualification answer =
         gates::qualify_storage_for(profile, data_dir, gates::result_folders(results));
-    if (!answer.qualified)
+    static_cast<void>(::malloc_trim(0)); // what reading the results took
+    if (answer.qualified) {
+        log_event(LogLevel::info, "host is qualified", {{"reason", answer.reason}});
+    } else if (file_kind(data_dir + "/member.json") != FileKind::absent) {
+        log_event(
+            LogLevel::warn, "host is not qualified, but this member has data and starts",
+            {{"reason", answer.reason}});
+    } else {
         return Error{Errc::refused, 0, "host is not qualified: " + answer.reason};
-    log_event(LogLevel::info, "host is qualified", {{"reason", answer.reason}});
+    }
     return {};
 }
 

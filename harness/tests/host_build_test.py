@@ -89,7 +89,7 @@ class Probe(unittest.TestCase):
         text = subprocess.run([program, *flags], cwd=self.work, env={"HOME": self.work}, text=True,
                               capture_output=True).stdout
         self.assertIn("This host is", text)
-        return "no result of durable_write_file" not in text
+        return "no run of the gates has tested" not in text
 
     def test_finds_the_result_of_make_gates_from_another_directory(self):
         self.measure("experiment")

@@ -162,7 +162,7 @@ class Root(unittest.TestCase):
 
     def host_gates(self, user=0):
         done = self.promtact("gates", "--host-only", "--json", "--duration", "200ms", "--directory",
-                             "/data", "--out", f"/data/results-{user}", user=user, exits=(0, 1))
+                             "/data", "--out", f"/data/results-{user}", user=user, exits=(1, 77))
         return {gate["id"]: gate for gate in json.loads(done.stdout)["gates"]}
 
 

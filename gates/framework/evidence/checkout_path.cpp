@@ -84,6 +84,7 @@ Result<std::vector<CampaignFile>> campaign_files(const fs::path& root, const Cam
     std::vector<CampaignFile> files;
     std::istringstream words(sums);
     for (std::string digest, file; words >> digest >> file;) {
+        if (file == "report.html" && !fs::exists(directory / file, error)) continue; // it was moved
         PROMTACT_TRY_ASSIGN(
             const std::string text, read_text_file(directory / file, document_bytes_max));
         const std::string anonymous =

@@ -1,10 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <algorithm>
-#include <map>
 #include <set>
 #include <system_error>
-#include <tuple>
 
 #include <promtact/base/atomic_file.hpp>
 #include <promtact/base/error_text.hpp>
@@ -14,7 +12,6 @@
 #include "checkout_path_internal.hpp"
 #include "evidence_files_internal.hpp"
 #include "evidence_pages_internal.hpp"
-#include "framework/record/roles_internal.hpp"
 #include "machines_internal.hpp"
 
 namespace promtact::gates {
@@ -108,26 +105,20 @@ Evidence load_candidates(
     return evidence;
 }
 
-// Deleting a superseded campaign must not change the verdict, as that of a long failure would.
+// Deleting a superseded campaign must not change the verdict. A failure that stays for another of
+// its results would stand again without the pass that replaced it.
 void keep_for_verdict(const HostEvidence& host, std::set<CampaignName>& kept) {
-    const auto answers = [](std::span<const AcceptedCampaign* const> campaigns) {
-        const HostVerdict verdict = accepted_verdict(campaigns);
-        std::set<std::string> failed;
-        for (const Check& check : verdict.checks)
-            if (check.result == CheckResult::fail) failed.insert(check.id);
-        return std::tuple(verdict.overall().answer, verdict.disk, failed);
-    };
-    std::vector<const AcceptedCampaign*> left = host.campaigns;
-    const auto before = answers(left);
-    for (const AcceptedCampaign* one : host.campaigns) {
-        const CampaignName name{one->campaign.host, one->campaign.name};
-        if (kept.contains(name) || left.size() == 1) continue;
-        std::vector<const AcceptedCampaign*> without = left;
-        std::erase(without, one);
-        if (answers(without) == before) {
+    std::vector<PastRun> left = accepted_runs(host.campaigns);
+    const std::vector<fs::path> deciding = deciding_campaigns(left);
+    for (std::size_t i = 0; i < left.size();) {
+        const CampaignName name{host.newest().host, left[i].campaign};
+        std::vector<PastRun> without = left;
+        without.erase(without.begin() + static_cast<std::ptrdiff_t>(i));
+        if (!kept.contains(name) && deciding_campaigns(without) == deciding) {
             left = std::move(without);
         } else {
             kept.insert(name);
+            ++i;
         }
     }
 }
@@ -136,25 +127,6 @@ void keep_standing(const HostEvidence& host, std::set<CampaignName>& kept) {
     for (const StandingResult& result : host.results) {
         for (const AcceptedCampaign* one : {result.accepted, result.latest().accepted})
             kept.insert({one->campaign.host, one->campaign.name});
-    }
-}
-
-// The host's verdict is that of one layout, but the snapshot checks of the others still count.
-void keep_for_layouts(const HostEvidence& host, std::set<CampaignName>& kept) {
-    std::map<std::string, HostEvidence> layouts;
-    for (const AcceptedCampaign* one : host.campaigns) {
-        for (std::size_t i = 0; i < one->campaign.records.size(); ++i) {
-            const GateRecord& record = one->campaign.records[i];
-            if (role_of(record.id).kind != GateRole::Kind::snapshot) continue;
-            HostEvidence& layout = layouts[recorded_profile(record.parameters).snapshot_filesystem];
-            layout.campaigns.push_back(one);
-            add_newer(layout.results, {one, i});
-        }
-    }
-    if (layouts.size() < 2) return;
-    for (const auto& [filesystem, layout] : layouts) {
-        keep_standing(layout, kept);
-        keep_for_verdict(layout, kept);
     }
 }
 
@@ -170,7 +142,6 @@ Result<void> accept_candidates(
     std::set<CampaignName> kept;
     for (const HostEvidence& host : hosts_of(candidates)) {
         keep_standing(host, kept);
-        keep_for_layouts(host, kept);
         keep_for_verdict(host, kept);
     }
     for (const auto& [name, old] : old_names)

@@ -45,6 +45,8 @@ class EvidenceAccept : public testing::Test {
             result.id = "disk_at_work";
             result.verdict = verdict;
             result.parameters = parameters;
+            for (const Parameter& parameter : parameters)
+                result.run.command.push_back(parameter.name);
             if (verdict == Verdict::fail) result.reason = "the log stalled";
         };
         CampaignName name = tree.add(1000, edit, false);
@@ -216,15 +218,12 @@ TEST_F(EvidenceAccept, NoEstimateReplacesAMeasuredFailure) {
     EXPECT_THAT(accept(), ElementsAre(cleared));
 }
 
-TEST_F(EvidenceAccept, EachLayoutKeepsItsSnapshotCheck) {
+TEST_F(EvidenceAccept, EachLayoutKeepsItsFailedSnapshotCheck) {
     const Parameter apart{"profile_snapshot_filesystem", std::string("another")};
     const CampaignName together = snapshot_check(Verdict::fail);
-    CampaignName other;
-    for (const Verdict verdict : {Verdict::pass, Verdict::fail}) {
-        other = snapshot_check(verdict, {apart});
-        EXPECT_THAT(accept(), ElementsAre(together, other));
-        EXPECT_THAT(tree.read("results/EVIDENCE.md"), HasSubstr("**fail**"));
-    }
+    const CampaignName other = snapshot_check(Verdict::fail, {apart});
+    EXPECT_THAT(accept(), ElementsAre(together, other));
+    EXPECT_THAT(tree.read("results/EVIDENCE.md"), HasSubstr("**fail**"));
     const CampaignName cleared = snapshot_check(Verdict::pass);
     EXPECT_THAT(accept(), ElementsAre(other, cleared));
 }
@@ -464,6 +463,7 @@ TEST_F(EvidenceAccept, KeepsASlowDisksResultUntilARunAsLongPasses) {
             result = host_results::disk_with(latency_ms * host_results::ms);
             result.measurements[1].value = Scalar{seconds * 1'000'000'000};
             result.run = run;
+            result.run.command.push_back(std::to_string(seconds));
         };
         return tree.add(1000, edit, false);
     };

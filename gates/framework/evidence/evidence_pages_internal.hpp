@@ -7,7 +7,7 @@
 #include <vector>
 
 #include <promtact/gates/evidence.hpp>
-#include <promtact/gates/host_verdict.hpp>
+#include <promtact/gates/standing.hpp>
 
 namespace promtact::gates {
 
@@ -20,6 +20,8 @@ void add_newer(std::vector<StandingResult>& standing, const StandingResult& newe
 /// One result per id over all hosts, chosen by the same rule.
 std::vector<StandingResult> across_hosts(const std::vector<HostEvidence>& hosts);
 
+/// Requires: of one host, oldest first
+std::vector<PastRun> accepted_runs(std::span<const AcceptedCampaign* const> campaigns);
 /// What the fleet summary says of these campaigns. Requires: of one host, oldest first, not none
 HostVerdict accepted_verdict(std::span<const AcceptedCampaign* const> campaigns);
 /// "The host is **NOT qualified** (disk measured on 2026-11-29): ...". Escaped.

@@ -88,11 +88,16 @@ std::vector<StandingResult> across_hosts(const std::vector<HostEvidence>& hosts)
     return standing;
 }
 
-HostVerdict accepted_verdict(std::span<const AcceptedCampaign* const> campaigns) {
-    std::vector<PastRun> runs;
+std::vector<PastRun> accepted_runs(std::span<const AcceptedCampaign* const> campaigns) {
+    std::vector<const Campaign*> plain;
     for (const AcceptedCampaign* accepted : campaigns)
-        runs.push_back({&accepted->campaign, accepted->campaign.name});
-    return verdict_of_runs(runs);
+        plain.push_back(&accepted->campaign);
+    return runs_of(plain);
+}
+
+HostVerdict accepted_verdict(std::span<const AcceptedCampaign* const> campaigns) {
+    const std::vector<PastRun> runs = accepted_runs(campaigns);
+    return runs.empty() ? HostVerdict{} : verdict_of_runs(runs);
 }
 
 std::string verdict_sentence(const HostVerdict& verdict) {

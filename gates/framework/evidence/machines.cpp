@@ -5,7 +5,6 @@
 
 #include <promtact/base/read_file.hpp>
 #include <promtact/base/sha256.hpp>
-#include <promtact/gates/standing.hpp>
 
 #include "evidence_files_internal.hpp"
 #include "machines_internal.hpp"

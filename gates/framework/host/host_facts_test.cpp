@@ -153,13 +153,12 @@ TEST(HostText, FindsWholeKeysOnly) {
     EXPECT_FALSE(line_value(text, "CONFIG", '=').has_value());
 }
 
-TEST(HostName, AcceptsSlugsOnly) {
-    for (const std::string_view good : {"a", "vm-amd-epyc-2cpu", "host1"})
+TEST(HostName, AcceptsRealHostNamesAndNoPath) {
+    for (const std::string_view good : {"a", "vm-amd-epyc-2cpu", "host1", "DB_1.eu.example.com"})
         EXPECT_TRUE(check_host_name(good)) << good;
-    for (const std::string_view bad :
-         {"", "-a", "a-", "a--b", "A", "a_b", "a/b", "..", "a b", "h\xC3\xA9"})
+    for (const std::string_view bad : {"", "-a", "a-", ".a", "a/b", "..", "a b", "h\xC3\xA9"})
         EXPECT_FALSE(check_host_name(bad)) << bad;
-    EXPECT_FALSE(check_host_name(std::string(64, 'a')));
+    EXPECT_FALSE(check_host_name(std::string(254, 'a')));
 }
 
 TEST(HostName, DefaultIsMadeOfVirtualisationAndProcessor) {

@@ -5,7 +5,7 @@
 namespace promtact::gates {
 namespace {
 
-constexpr std::size_t name_length_max = 63;
+constexpr std::size_t name_length_max = 253;
 
 bool is_lower(char c) noexcept {
     return c >= 'a' && c <= 'z';
@@ -41,7 +41,7 @@ std::string slug_of(std::string_view model) {
 
 Result<void> check_host_name(std::string_view name) {
     constexpr std::string_view rule =
-        "a host name is a slug of 1 to 63 characters: a-z, 0-9 and single hyphens inside";
+        "a host name has 1 to 253 letters, digits, dots, hyphens and underscores";
     const auto bad = [&](std::string_view what) {
         return Error{
             Errc::invalid_argument, 0,
@@ -50,12 +50,14 @@ Result<void> check_host_name(std::string_view name) {
     };
     if (name.empty()) return bad("is empty");
     if (name.size() > name_length_max) return bad("is too long");
-    if (name.front() == '-' || name.back() == '-') return bad("begins or ends with a hyphen");
-    for (std::size_t i = 0; i < name.size(); ++i) {
-        const char c = name[i];
-        if (!is_lower(c) && !is_digit(c) && c != '-')
+    const auto is_plain = [](char c) {
+        return is_lower(c) || is_digit(c) || (c >= 'A' && c <= 'Z');
+    };
+    if (!is_plain(name.front()) || !is_plain(name.back()))
+        return bad("must begin and end with a letter or a digit");
+    for (const char c : name) {
+        if (!is_plain(c) && c != '-' && c != '.' && c != '_')
             return bad("has a character that is not allowed");
-        if (c == '-' && name[i - 1] == '-') return bad("has two hyphens in a row");
     }
     return {};
 }

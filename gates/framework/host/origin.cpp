@@ -77,4 +77,8 @@ std::string parameter_of(const GateRecord& record, std::string_view name) {
     return found == record.parameters.end() ? "" : parameter_text(*found);
 }
 
+std::uint64_t number_of(const GateRecord& record, std::string_view name) {
+    return parse_number(parameter_of(record, name)).value_or(0);
+}
+
 } // namespace promtact::gates

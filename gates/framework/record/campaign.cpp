@@ -16,7 +16,7 @@
 #include <promtact/base/read_file.hpp>
 #include <promtact/gates/campaign.hpp>
 #include <promtact/gates/campaign_files.hpp>
-#include <promtact/gates/host_verdict.hpp>
+#include <promtact/gates/run_summary.hpp>
 
 namespace promtact::gates {
 namespace {
@@ -24,6 +24,7 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr Bytes file_bytes_max{std::uint64_t{16} << 20};
+constexpr std::string_view report_file = "report.html";
 
 struct Sum {
     std::string digest{};
@@ -79,20 +80,14 @@ std::map<std::string, std::string>
 read_files(const fs::path& directory, const std::vector<Sum>& sums, Problems& problems) {
     std::map<std::string, std::string> texts;
     for (const Sum& sum : sums) {
-        // With its size as the limit, a small file gets a small buffer.
-        std::error_code unknown;
-        const std::uintmax_t size = fs::file_size(directory / sum.name, unknown);
-        Result<std::string> text = read_text_file(
-            directory / sum.name, Bytes{std::min<std::uint64_t>(size, file_bytes_max.value)});
-        if (!text) {
-            problems.add(describe(text.error()));
+        // People move the report, for example into a ticket.
+        if (sum.name == report_file && file_kind(directory / sum.name) == FileKind::absent)
             continue;
-        }
-        if (to_hex(sha256(*text)) != sum.digest) {
-            problems.add(
-                (directory / sum.name).string() + ": checksum differs from the one in SHA256SUMS");
-        } else {
+        Result<std::string> text = read_listed_file(directory, {sum.name, sum.digest});
+        if (text) {
             texts[sum.name] = std::move(*text);
+        } else {
+            problems.add(text.error().context);
         }
     }
     return texts;
@@ -165,6 +160,15 @@ bool is_campaign_name(std::string_view name) {
             commit.find_first_not_of("0123456789abcdef") == std::string_view::npos);
 }
 
+std::int64_t campaign_start_s(const fs::path& place) {
+    const std::string name = (place / "").parent_path().filename();
+    return std::max<std::int64_t>(0, parse_utc(name.substr(0, name.find('-'))).value_or(0));
+}
+
+Origin origin_of(const Campaign& campaign) {
+    return campaign.records.empty() ? Origin{} : origin_of(campaign.records.front());
+}
+
 Result<Campaign> load_campaign(const fs::path& directory) {
     Problems problems;
     Campaign campaign;
@@ -189,12 +193,14 @@ Result<Campaign> load_campaign(const fs::path& directory) {
     if (facts) campaign.facts = std::move(*facts);
     if (facts && campaign.facts.name != campaign.host)
         problems.add(directory.string() + ": host.json names " + campaign.facts.name);
-    campaign.has_report = texts.contains("report.html");
+    campaign.has_report = texts.contains(std::string(report_file));
     const std::string reference = "host.json#sha256:" + to_hex(sha256(host->second));
     for (const Sum& sum : sums) {
         const auto text = texts.find(sum.name);
         if (text != texts.end() && sum.name == host_verdict_file)
             campaign.stored_verdict = text->second;
+        if (text != texts.end() && sum.name == run_summary_file)
+            campaign.stored_summary = text->second;
         if (text == texts.end() || gate_of(sum.name).empty()) continue;
         read_record(
             text->second, (directory / sum.name).string(), fs::path(sum.name).stem(), reference,
@@ -204,21 +210,32 @@ Result<Campaign> load_campaign(const fs::path& directory) {
     return campaign;
 }
 
-std::vector<std::string> gates_in_campaign(const fs::path& directory) {
-    Problems ignored;
-    std::vector<std::string> files = list_directory(directory).value_or({});
-    for (Sum& sum : read_sums(directory / "SHA256SUMS", ignored))
-        files.push_back(std::move(sum.name));
-    std::set<std::string> gates;
-    for (const std::string& file : files)
-        if (!gate_of(file).empty()) gates.emplace(gate_of(file));
-    return {gates.begin(), gates.end()};
+Result<std::vector<CheckedFile>> list_campaign_files(const fs::path& directory) {
+    Problems problems;
+    std::vector<CheckedFile> files;
+    for (Sum& sum : read_sums(directory / "SHA256SUMS", problems))
+        files.push_back({std::move(sum.name), std::move(sum.digest)});
+    if (!problems.empty()) return problems.error();
+    return files;
+}
+
+Result<std::string> read_listed_file(const fs::path& directory, const CheckedFile& listed) {
+    const fs::path file = directory / listed.name;
+    Result<std::string> text = read_text_file(file, file_bytes_max);
+    if (!text) return Error{Errc::format, 0, describe(text.error())};
+    if (to_hex(sha256(*text)) == listed.sha256) return text;
+    return Error{Errc::format, 0, file.string() + ": checksum differs from the one in SHA256SUMS"};
+}
+
+bool is_result(const CheckedFile& file) {
+    return !gate_of(file.name).empty();
 }
 
 Result<std::vector<CheckedFile>> read_campaign_files(const fs::path& directory) {
     Problems problems;
-    const std::vector<Sum> sums = read_sums(directory / "SHA256SUMS", problems);
+    std::vector<Sum> sums = read_sums(directory / "SHA256SUMS", problems);
     if (!problems.empty()) return problems.error();
+    std::erase_if(sums, [](const Sum& sum) { return sum.name == report_file; });
     std::map<std::string, std::string> texts = read_files(directory, sums, problems);
     find_strangers(directory, "", sums, problems);
     if (!texts.contains("host.json"))
@@ -240,6 +257,7 @@ Result<Campaign> parse_campaign(const fs::path& directory, std::span<const Check
     campaign.host = campaign.facts.name;
     Problems problems;
     for (const CheckedFile& file : files) {
+        if (file.name == host_verdict_file) campaign.stored_verdict = file.text;
         const std::string gate(gate_of(file.name));
         if (gate.empty()) continue;
         read_record(

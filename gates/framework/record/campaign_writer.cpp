@@ -15,7 +15,7 @@
 #include <promtact/base/list_directory.hpp>
 #include <promtact/base/private_files.hpp>
 #include <promtact/gates/campaign.hpp>
-#include <promtact/gates/host_verdict.hpp>
+#include <promtact/gates/run_summary.hpp>
 
 namespace promtact::gates {
 namespace {
@@ -139,6 +139,11 @@ Result<void> CampaignWriter::add_verdict(const HostVerdict& verdict) {
     PROMTACT_TRY(make_folder((directory_.path() / host_verdict_file).parent_path()));
     return write(
         std::string(host_verdict_file), to_json(StoredVerdict{verdict, to_hex(sha256(sums_))}));
+}
+
+Result<void> CampaignWriter::add_summary(const RunSummary& summary) {
+    PROMTACT_TRY(make_folder((directory_.path() / run_summary_file).parent_path()));
+    return write(std::string(run_summary_file), to_json(summary));
 }
 
 Result<fs::path> CampaignWriter::work_directory() {

@@ -11,28 +11,27 @@ namespace {
 using Kind = GateRole::Kind;
 using Part = GateRole::Part;
 using Presence = GateRole::Presence;
-using Bound = GateRole::Bound;
 
 constexpr GateRole plain{};
 // clang-format off
 constexpr GateRole table[] = {
     {"writable_volume", Kind::volume, Part::disk},
-    {"plug_pull", Kind::power_cut, Part::disk, Presence::expected, Bound::nothing,
+    {"plug_pull", Kind::power_cut, Part::disk, Presence::expected,
      "Plug-pull test", "no synced block lost",
      "run promtact gates plug-pull before the host holds data"},
-    {"durable_write_file", Kind::latency, Part::disk, Presence::required, Bound::nothing,
+    {"durable_write_file", Kind::latency, Part::disk, Presence::required,
      "Durable writes", "flushed and read back"},
-    {"disk_at_work", Kind::snapshot, Part::disk, Presence::expected, Bound::limits,
+    {"disk_at_work", Kind::snapshot, Part::disk, Presence::expected,
      "Disk during a snapshot"},
-    {"direct_wal", Kind::log, Part::disk, Presence::required, Bound::nothing,
-     "Write-ahead log", "replays every record", plain.how_to_run, 2},
-    {"host_health", Kind::health, Part::host, Presence::expected, Bound::system,
+    {"direct_wal", Kind::log, Part::disk, Presence::required,
+     "Write-ahead log", "replays every record"},
+    {"host_health", Kind::health, Part::host, Presence::expected,
      "Pauses and limits of the host"},
-    {"hardware_health", Kind::hardware, Part::host, Presence::optional, Bound::nothing,
+    {"hardware_health", Kind::hardware, Part::host, Presence::optional,
      "Health of the hardware"},
     {"durable_write_block", Kind::device_latency},
     {"wal_throughput", Kind::own_speed},
-    {"peer_network", Kind::paths, Part::network, Presence::expected, Bound::ports,
+    {"peer_network", Kind::paths, Part::network, Presence::expected,
      "Network", "", "run promtact gates listen on each other member, and name it with --peer"},
     {"crash_images", Kind::own_logic},
     {"determinism_twin", Kind::own_logic},
@@ -66,21 +65,20 @@ std::string gate_for(GateRole::Kind kind) {
     return std::string(found->id);
 }
 
-bool profile_covers(const Profile& measured, const Profile& asked, GateRole::Bound bound) {
-    using roles::Bound;
-    if (bound >= Bound::ports && !std::ranges::includes(measured.ports, asked.ports)) return false;
-    if (bound >= Bound::system && measured.name != asked.name) return false;
-    return bound == Bound::nothing || (measured.election_timeout_ns <= asked.election_timeout_ns &&
-                                       measured.snapshot_bytes >= asked.snapshot_bytes);
+bool is_disk_gate(std::string_view id) {
+    return role_of(id).part == GateRole::Part::disk;
+}
+
+bool concerns_one_disk(const GateRecord& record) {
+    // host_health checks the volume's space and limits too, and hardware_health its drives.
+    const GateRole::Kind kind = role_of(record.id).kind;
+    return is_disk_gate(record.id) || record.tier == "storage" || kind == GateRole::Kind::health ||
+           kind == GateRole::Kind::hardware;
 }
 
 bool of_another_layout(const GateRecord& record, const Profile& asked) {
     return role_of(record.id).kind == GateRole::Kind::snapshot &&
            recorded_profile(record.parameters).snapshot_filesystem != asked.snapshot_filesystem;
-}
-
-bool result_covers(const GateRecord& record, const Profile& asked) {
-    return profile_covers(recorded_profile(record.parameters), asked, role_of(record.id).bound);
 }
 
 } // namespace promtact::gates

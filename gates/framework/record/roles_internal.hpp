@@ -15,12 +15,12 @@ struct GateRole {
     enum class Kind : std::uint8_t {
         plain,
         volume,    // the runner's own check; every run repeats it, and records only a failure
-        power_cut, // belongs to the hardware, and counts only if it passed or failed
-        latency,   // its measurements are judged when they are read
+        power_cut, // has a verdict of its own, and counts only if it passed or failed
+        latency,   // the checklist judges its measurements
         snapshot,
         log,
         health,
-        hardware,       // a present state, so its newest reading decides
+        hardware,
         device_latency, // the same as `latency`, for a device that the user named
         own_speed,      // a missed target says nothing about the host
         paths,
@@ -30,18 +30,14 @@ struct GateRole {
     enum class Part : std::uint8_t { host, disk, network };
     /// Without a result, the checklist has no row, a row that is not run, or no answer.
     enum class Presence : std::uint8_t { optional, expected, required };
-    /// What of its profile a recorded result depends on. Each includes those before it.
-    enum class Bound : std::uint8_t { nothing, limits, system, ports };
 
     std::string_view id{};
     Kind kind = Kind::plain;
     Part part = Part::host;
     Presence presence = Presence::optional;
-    Bound bound = Bound::nothing;
     std::string_view title{}; // of the row for the gate as a whole
     std::string_view limit = "pass";
     std::string_view how_to_run = "run promtact gates --host-only on this directory";
-    std::uint64_t revision_min = 1;
 };
 
 /// In the order in which a verdict gives its reasons.
@@ -51,11 +47,11 @@ const GateRole& role_of(std::string_view id);
 /// Requires: the kind is not plain
 std::string gate_for(GateRole::Kind kind);
 
-/// True if a pass under `measured` implies one under `asked`.
-bool profile_covers(const Profile& measured, const Profile& asked, GateRole::Bound bound);
-/// True for a snapshot check whose snapshots lay elsewhere, which neither passes nor fails `asked`.
+/// True for the gates that test the disk.
+bool is_disk_gate(std::string_view id);
+/// True for a result that says nothing about another disk of its machine.
+bool concerns_one_disk(const GateRecord& record);
+/// True for a snapshot check whose snapshots lay elsewhere than those of `asked`.
 bool of_another_layout(const GateRecord& record, const Profile& asked);
-/// profile_covers() for a result.
-bool result_covers(const GateRecord& record, const Profile& asked);
 
 } // namespace promtact::gates

@@ -60,13 +60,6 @@ inline std::uint64_t recorded_scalar(const GateRecord& record, std::string_view 
     return scalar == nullptr ? 0 : scalar->value;
 }
 
-/// The size that a result found safe, if that holds under the election timeout of `asked`; else 0.
-inline std::uint64_t safe_size_for(const GateRecord& record, const Profile& asked) {
-    const bool holds =
-        recorded_profile(record.parameters).election_timeout_ns <= asked.election_timeout_ns;
-    return holds ? recorded_scalar(record, safe_size_measurement) : 0;
-}
-
 /// Sets Profile::snapshot_filesystem, for a log in that directory of this machine.
 inline Profile with_layout(Profile profile, const std::filesystem::path& log_directory) {
     if (profile.snapshot_directory.empty()) return profile;

@@ -2,7 +2,9 @@
 // Copyright the Promtact authors
 #include <promtact/base/clock.hpp>
 #include <promtact/base/json_reader.hpp>
-#include <promtact/gates/host_verdict.hpp>
+#include <promtact/gates/run_summary.hpp>
+
+#include "stored_verdict_internal.hpp"
 
 namespace promtact::gates {
 namespace stored_verdict {
@@ -72,6 +74,9 @@ void read_network(const JsonValue* object, HostVerdict& verdict, JsonProblems& p
 void read_checks(ObjectReader& root, HostVerdict& verdict, JsonProblems& problems) {
     if (const JsonValue* warnings = root.optional_array("warnings"))
         verdict.warnings = string_items(*warnings, problems);
+    if (const JsonValue* waived = root.optional_array("waived"))
+        verdict.waived = string_items(*waived, problems);
+    verdict.advice = root.optional_string("advice").value_or("");
     const JsonValue* checks = root.optional_array("checks");
     if (checks == nullptr) return;
     for (const JsonValue& item : checks->children) {
@@ -84,23 +89,7 @@ void read_checks(ObjectReader& root, HostVerdict& verdict, JsonProblems& problem
     }
 }
 
-// Releases up to 0.4.0 stored neither a profile nor diagnoses.
-Profile read_profile(const JsonValue* object, JsonProblems& problems) {
-    if (object == nullptr) return {};
-    ObjectReader reader(*object, problems);
-    Profile profile{
-        reader.require_string("name"), reader.require_u64("election_timeout_ns"),
-        reader.require_u64("snapshot_bytes"), reader.require_u64("sync_p99_ns")};
-    if (const JsonValue* ports = reader.require_array("ports")) {
-        for (const std::uint64_t port : unsigned_items(*ports, problems)) {
-            if (port > UINT16_MAX) reader.complain("ports", "must be at most 65535");
-            profile.ports.push_back(static_cast<std::uint16_t>(port));
-        }
-    }
-    profile.snapshot_filesystem = reader.optional_string("snapshot_filesystem").value_or("");
-    return profile;
-}
-
+// Releases up to 0.4.0 stored none.
 std::vector<Diagnosis> read_diagnoses(const JsonValue* array, JsonProblems& problems) {
     std::vector<Diagnosis> all;
     if (array == nullptr) return all;
@@ -116,18 +105,6 @@ std::vector<Diagnosis> read_diagnoses(const JsonValue* array, JsonProblems& prob
              lines("checks"), reader.require_u64("share_ppm")});
     }
     return all;
-}
-
-void write_profile(JsonWriter& json, const Profile& profile) {
-    json.object("profile");
-    json.field("name", profile.name);
-    json.field("election_timeout_ns", profile.election_timeout_ns);
-    json.field("snapshot_bytes", profile.snapshot_bytes);
-    json.field("sync_p99_ns", profile.sync_p99_ns);
-    json.numbers("ports", std::vector<std::uint64_t>(profile.ports.begin(), profile.ports.end()));
-    if (!profile.snapshot_filesystem.empty())
-        json.field("snapshot_filesystem", profile.snapshot_filesystem);
-    json.end();
 }
 
 void write_diagnoses(JsonWriter& json, std::span<const Diagnosis> diagnoses) {
@@ -163,6 +140,35 @@ void write_network(JsonWriter& json, const HostVerdict& verdict) {
 }
 
 } // namespace
+
+Profile read_profile(const JsonValue* object, JsonProblems& problems) {
+    if (object == nullptr) return {};
+    ObjectReader reader(*object, problems);
+    Profile profile{
+        reader.require_string("name"), reader.require_u64("election_timeout_ns"),
+        reader.require_u64("snapshot_bytes"), reader.require_u64("sync_p99_ns")};
+    if (const JsonValue* ports = reader.require_array("ports")) {
+        for (const std::uint64_t port : unsigned_items(*ports, problems)) {
+            if (port > UINT16_MAX) reader.complain("ports", "must be at most 65535");
+            profile.ports.push_back(static_cast<std::uint16_t>(port));
+        }
+    }
+    profile.snapshot_filesystem = reader.optional_string("snapshot_filesystem").value_or("");
+    return profile;
+}
+
+void write_profile(JsonWriter& json, const Profile& profile) {
+    json.object("profile");
+    json.field("name", profile.name);
+    json.field("election_timeout_ns", profile.election_timeout_ns);
+    json.field("snapshot_bytes", profile.snapshot_bytes);
+    json.field("sync_p99_ns", profile.sync_p99_ns);
+    json.numbers("ports", std::vector<std::uint64_t>(profile.ports.begin(), profile.ports.end()));
+    if (!profile.snapshot_filesystem.empty())
+        json.field("snapshot_filesystem", profile.snapshot_filesystem);
+    json.end();
+}
+
 } // namespace stored_verdict
 
 void write_assessment(JsonWriter& json, const Assessment& assessment) {
@@ -174,6 +180,8 @@ void write_checks(JsonWriter& json, const HostVerdict& verdict) {
     stored_verdict::write_profile(json, verdict.profile);
     if (verdict.safe_snapshot_bytes > 0)
         json.field("safe_snapshot_bytes", verdict.safe_snapshot_bytes);
+    if (!verdict.waived.empty()) json.strings("waived", verdict.waived);
+    if (!verdict.advice.empty()) json.field("advice", verdict.advice);
     stored_verdict::write_diagnoses(json, verdict.diagnoses);
     json.strings("warnings", verdict.warnings);
     json.array("checks");

@@ -24,7 +24,12 @@ void add_anonymous_mount(GateReport& report, const std::filesystem::path& direct
 }
 
 void answer_unseen_flushes(GateRecord& writes, const GateRecord& cut) {
-    if (writes.verdict != Verdict::unsupported || cut.verdict != Verdict::pass) return;
+    // A cut that was made with the flushes on says nothing about a cache that now gets none.
+    const bool withheld = !parameter_of(writes, withheld_flushes_parameter).empty();
+    if (withheld && parameter_of(cut, withheld_flushes_parameter).empty()) return;
+    if (writes.verdict != (withheld ? Verdict::fail : Verdict::unsupported)) return;
+    if (cut.verdict != Verdict::pass || !parameter_of(writes, damaged_block_parameter).empty())
+        return;
     if (parameter_of(writes, unseen_flushes_parameter).empty()) return;
     const std::string filesystem = origin_of(writes).filesystem;
     if (filesystem.empty() || filesystem != origin_of(cut).filesystem) return;

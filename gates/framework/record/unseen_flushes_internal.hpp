@@ -13,6 +13,8 @@ namespace promtact::gates {
 
 /// Marks a result of durable writes that lacks only the evidence of its flushes.
 inline constexpr const char* unseen_flushes_parameter = "flushes_unseen";
+/// Marks a result of durable writes, or of a plug-pull test, that were made with a HiddenCache.
+inline constexpr const char* withheld_flushes_parameter = "flushes_withheld";
 
 /// FUSE and some network filesystems have no id, so all their mounts have one fingerprint. For
 /// those, this records a digest of the mount's type, source and place.

@@ -3,7 +3,6 @@
 //
 // The rows of a host's verdict: their order, their age and their count.
 #include <algorithm>
-#include <set>
 
 #include <promtact/base/clock.hpp>
 #include <promtact/base/counted.hpp>
@@ -20,56 +19,33 @@ namespace {
 constexpr std::int64_t day_s = std::int64_t{24} * 60 * 60;
 constexpr std::uint64_t fresh_days_max = 30;
 
-std::int64_t started_s(const GateRecord& record) {
-    return parse_utc(record.run.started_at).value_or(0);
-}
-
-Check cleared_row(const GateRecord& failure, const Profile& asked) {
-    const GateRole& role = role_of(failure.id);
-    std::string reason = role.kind == GateRole::Kind::latency
-                             ? latency_finding(failure, asked).reason
-                             : failure.reason;
-    const Profile then = recorded_profile(failure.parameters);
-    if (then != asked && role.bound != GateRole::Bound::nothing) reason += ", for " + then.text();
-    return {
-        .id = failure.id + "_failed_earlier",
-        .title = "Earlier run of " + failure.id,
-        .value = "failed on " + failure.run.started_at.substr(0, 10),
-        .limit = "no failure in 30 days",
-        .result = CheckResult::warning,
-        .remedy =
-            "a later run passed; unless you removed the cause, measure again to see if it returns",
-        .detail = std::move(reason)};
-}
+// The first five show lost or damaged data. Without the others, no log was measured at all.
+constexpr std::string_view never_waived[] = {"direct_wal", "durable_write_file", mount_row,
+                                             "plug_pull",  "peer_integrity",     "create_file",
+                                             disk_row,     "peer_path",          "network"};
 
 } // namespace
 } // namespace checklist
 
-std::vector<Check>
-cleared_failure_rows(const RunOutcome& outcome, const HostFindings& findings, std::int64_t now_s) {
-    std::set<std::string> gates;
-    for (const GateRecord& record : outcome.records)
-        now_s = std::max(now_s, checklist::started_s(record));
-    for (const DiskResult& result : outcome.earlier) {
-        if (!result.record) continue;
-        now_s = std::max(now_s, checklist::started_s(*result.record));
-        const GateRole::Kind kind = role_of(result.gate).kind;
-        if (kind != GateRole::Kind::own_logic && kind != GateRole::Kind::power_cut)
-            gates.insert(result.gate);
-    }
-    for (const Finding& finding : findings.all) {
-        if (finding.worst() == CheckResult::fail)
-            gates.erase(finding.source.gate); // it fails again
-    }
-    const std::int64_t oldest_s =
-        now_s - checklist::day_s * std::int64_t{checklist::fresh_days_max};
-    std::vector<Check> rows;
-    for (const std::string& gate : gates) {
-        const std::optional<GateRecord> failure = cleared_failure(outcome, gate);
-        if (failure && checklist::started_s(*failure) >= oldest_s)
-            rows.push_back(checklist::cleared_row(*failure, outcome.profile));
-    }
-    return rows;
+bool can_be_waived(std::string_view check) {
+    return std::ranges::count(checklist::never_waived, check) == 0;
+}
+
+bool waive(Check& row, std::span<const std::string> named) {
+    if (row.result < CheckResult::unknown || std::ranges::count(named, row.id) == 0 ||
+        !can_be_waived(row.id))
+        return false;
+    row.result = CheckResult::warning;
+    row.title += " (waived)";
+    return true;
+}
+
+bool is_network_row(const Check& row) {
+    return row.id == "network" || row.id.starts_with("peer_");
+}
+
+bool is_host_row(const Check& row) {
+    return !is_network_row(row) && role_of(row.id).kind != GateRole::Kind::power_cut;
 }
 
 void HostVerdict::add(Check check) {
@@ -79,6 +55,27 @@ void HostVerdict::add(Check check) {
     const auto place =
         std::ranges::upper_bound(checks, check.result, std::greater{}, &Check::result);
     checks.insert(place, std::move(check));
+}
+
+void HostVerdict::add_reading(Check check) {
+    const auto stored = std::ranges::find(checks, check.id, &Check::id);
+    if (stored != checks.end() && stored->result >= CheckResult::unknown) return;
+    if (stored != checks.end()) {
+        std::erase(warnings, stored->title + ": " + stored->value);
+        checks.erase(stored);
+    }
+    static_cast<void>(waive(check, waived));
+    if (check.result == CheckResult::fail && check.id != mount_row) {
+        failed_gates.push_back(
+            {check.id,
+             {Fitness::no, check.title + " is now " + check.value + " (must be " + check.limit +
+                               (check.remedy.empty() ? ")" : "); " + check.remedy)}});
+    }
+    add(std::move(check));
+}
+
+std::string HostVerdict::waived_text() const {
+    return waived.empty() ? "" : "waived: " + strings::joined(waived);
 }
 
 const Diagnosis* HostVerdict::diagnosis_of(const Check& check) const {
@@ -99,7 +96,7 @@ void HostVerdict::add_age(std::int64_t now_s) {
         .remedy = std::string(GateRole{}.how_to_run)};
     if (*measured_s > now_s + clock_lead_max_s) {
         row.value = "dated " + disk_measured_at.substr(0, 10) + ", in the future";
-        row.remedy = "correct the clock and remove that result, which hides later ones";
+        row.remedy = "correct the clock, and run the gates again";
         return add(std::move(row));
     }
     if (now_s - *measured_s < checklist::day_s) return;
@@ -143,6 +140,7 @@ std::string HostVerdict::short_headline() const {
         parts.push_back(strings::counted(n, "warning"));
     if (const std::size_t n = count(CheckResult::not_run)) parts.push_back(grouped(n) + " not run");
     parts.push_back(grouped(count(CheckResult::pass)) + " passed");
+    if (!waived.empty()) parts.push_back(waived_text());
     return "This host is " + answer_text(overall().answer) + ": " + strings::joined(parts);
 }
 

@@ -85,7 +85,7 @@ Diagnosis cpu_wait_of(const DiskMeasurement& disk, const Profile& profile) {
 }
 
 void add_measured(const Finding& finding, const Profile& profile, std::vector<Candidate>& all) {
-    const GateRecord& record = *finding.source.record;
+    const GateRecord& record = *finding.record;
     const DiskMeasurement disk = read_disk_measurement(record.measurements, record.samples);
     all.push_back({cpu_wait_of(disk, profile), &finding});
     if (disk.slowest_pause_ns <= disk.slowest_ns / 2) return;
@@ -101,7 +101,7 @@ void add_measured(const Finding& finding, const Profile& profile, std::vector<Ca
 
 // A block device has one row for all its measurements.
 void add_device(const Finding& finding, const Profile& profile, std::vector<Candidate>& all) {
-    const GateRecord& record = *finding.source.record;
+    const GateRecord& record = *finding.record;
     if (record.verdict == Verdict::fail && parameter_of(record, "max_p99_missed").empty()) return;
     Diagnosis cpu =
         cpu_wait_of(read_disk_measurement(record.measurements, record.samples), profile);
@@ -131,16 +131,16 @@ void add_signs(const Finding& finding, std::vector<Candidate>& all) {
 std::vector<Candidate> candidates_of(std::span<const Finding> findings, const Profile& profile) {
     std::vector<Candidate> all;
     for (const Finding& finding : findings) {
-        if (!finding.source.record) continue;
-        std::vector<Diagnosis> recorded = recorded_diagnoses(finding.source.record->parameters);
+        if (!finding.record) continue;
+        std::vector<Diagnosis> recorded = recorded_diagnoses(finding.record->parameters);
         std::ranges::stable_sort(recorded, std::greater{}, &Diagnosis::share_ppm);
         for (Diagnosis& one : recorded)
             all.push_back({std::move(one), &finding, true});
     }
     for (const Finding& finding : findings) {
-        if (finding.role.kind == GateRole::Kind::latency && finding.source.record)
+        if (finding.role.kind == GateRole::Kind::latency && finding.record)
             add_measured(finding, profile, all);
-        if (finding.role.kind == GateRole::Kind::device_latency && finding.source.record)
+        if (finding.role.kind == GateRole::Kind::device_latency && finding.record)
             add_device(finding, profile, all);
         add_signs(finding, all);
     }
@@ -159,9 +159,7 @@ cause_of(const Check& row, const Finding& finding, std::span<const Candidate> al
     const auto own = std::ranges::find_if(all, is_own);
     if (own != all.end() && own->diagnosis.cause != Cause::unexplained) return &*own;
     for (const Candidate& one : all) {
-        if (names(one) && !is_own(one) && one.diagnosis.cause != Cause::unexplained &&
-            one.from->source.campaign == finding.source.campaign)
-            return &one;
+        if (names(one) && !is_own(one) && one.diagnosis.cause != Cause::unexplained) return &one;
     }
     return own == all.end() ? nullptr : &*own;
 }
@@ -205,12 +203,32 @@ void join_signs(Finding& finding, Shown& shown) {
 
 // With --max-p99 the gate itself fails for the latency that its other rows show.
 void join_missed_limit(Finding& finding, Shown& shown) {
-    if (!finding.source.record || parameter_of(*finding.source.record, "max_p99_missed").empty())
-        return;
-    const auto gate = std::ranges::find(finding.rows, finding.source.gate, &Check::id);
+    if (!finding.record || parameter_of(*finding.record, "max_p99_missed").empty()) return;
+    const auto gate = std::ranges::find(finding.rows, finding.gate, &Check::id);
     for (const Check& row : finding.rows) {
         if (const auto cause = shown.cause(row); cause && gate != finding.rows.end())
             shown.explain(*gate, *shown.find(*cause));
+    }
+}
+
+// A shortage of CPU is other programs' doing only if host_health saw neither a quota nor steal.
+bool is_others_load(std::optional<Cause> cause, const HostFindings& findings) {
+    if (cause != Cause::cpu) return cause == Cause::neighbour;
+    const Finding& health = findings.of(GateRole::Kind::health);
+    const auto limits_the_cpu = [](const Check& row) {
+        return (row.id == "cpu_throttling" || row.id == "cpu_steal") && needs_a_cause(row);
+    };
+    return health.record && std::ranges::none_of(health.rows, limits_the_cpu);
+}
+
+void leave_undecided(HostFindings& findings, const Shown& shown) {
+    for (Finding& finding : findings.all) {
+        for (Check& row : finding.rows) {
+            if (row.result != CheckResult::fail || !is_others_load(shown.cause(row), findings))
+                continue;
+            row.result = CheckResult::unknown;
+            findings.disturbed = true;
+        }
     }
 }
 
@@ -231,16 +249,17 @@ bool waited_for_cpu(
            disk.slowest_cpu_wait_ns > std::max(limit_ns, disk.slowest_ns / 2);
 }
 
-std::vector<Diagnosis> diagnose_rows(std::span<Finding> findings, const Profile& profile) {
+void diagnose_rows(HostFindings& found, const Profile& profile) {
     namespace rules = diagnosis_rules;
+    const std::span<Finding> findings = found.all;
     const std::vector<rules::Candidate> candidates = rules::candidates_of(findings, profile);
     rules::Shown shown;
     for (const CheckResult result : {CheckResult::fail, CheckResult::warning}) {
         for (Finding& finding : findings) {
             for (Check& row : finding.rows) {
                 if (row.result != result) continue;
-                if (const rules::Candidate* found = rules::cause_of(row, finding, candidates))
-                    shown.explain(row, shown.add(found->diagnosis));
+                if (const rules::Candidate* cause = rules::cause_of(row, finding, candidates))
+                    shown.explain(row, shown.add(cause->diagnosis));
             }
         }
     }
@@ -256,6 +275,9 @@ std::vector<Diagnosis> diagnose_rows(std::span<Finding> findings, const Profile&
     for (Finding& finding : findings) {
         rules::join_signs(finding, shown);
         rules::join_missed_limit(finding, shown);
+    }
+    rules::leave_undecided(found, shown);
+    for (Finding& finding : findings) {
         finding.by_the_host =
             finding.worst() == CheckResult::fail &&
             std::ranges::all_of(finding.rows, [&](const Check& row) {
@@ -263,7 +285,7 @@ std::vector<Diagnosis> diagnose_rows(std::span<Finding> findings, const Profile&
                        clears_the_disk(shown.cause(row).value_or(Cause::unexplained));
             });
     }
-    return shown.take();
+    found.diagnoses = shown.take();
 }
 
 } // namespace promtact::gates

@@ -1,15 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// The rows that follow from a host's standing results.
+// The rows that follow from one run's results.
 #include <algorithm>
 #include <functional>
 #include <set>
 
+#include <promtact/base/text.hpp>
 #include <promtact/gates/checklist.hpp>
+#include <promtact/gates/report.hpp>
 
 #include "findings_internal.hpp"
-#include "framework/record/three_rules_internal.hpp"
 #include "framework/record/unseen_flushes_internal.hpp"
 
 namespace promtact::gates {
@@ -54,7 +55,7 @@ std::string date_of(const GateRecord& record) {
 }
 
 std::string reason_of(const Finding& finding, const Profile& profile) {
-    const GateRecord& record = *finding.source.record;
+    const GateRecord& record = *finding.record;
     const Kind kind = finding.role.kind;
     if (kind == Kind::latency) return latency_finding(record, profile).reason;
     if (kind == Kind::volume) return record.reason;
@@ -72,84 +73,67 @@ std::string reason_of(const Finding& finding, const Profile& profile) {
            (worst.detail.empty() ? worst.value : worst.detail);
 }
 
-void add_recorded_rows(Finding& finding, const RunOutcome& outcome) {
-    const Profile& profile = outcome.profile;
-    const GateRecord& record = *finding.source.record;
+// That ratio falls as the disk gets faster, so it shows no harm to a server on this host. A run
+// that ends early, as on an I/O error, records no measurement.
+bool missed_own_speed_target(const GateRecord& record) {
+    return role_of(record.id).kind == Kind::own_speed && record.verdict == Verdict::fail &&
+           !record.measurements.empty();
+}
+
+void add_latency_rows(Finding& finding, const Profile& profile) {
+    const GateRecord& record = *finding.record;
+    const DiskMeasurement disk = read_disk_measurement(record.measurements, record.samples);
+    // A gate that has failed leaves out its timed writes, so a longer run would not help.
+    const bool cut_short = record.verdict == Verdict::fail && disk.duration_ns == 0;
+    for (Check& row : disk_checks_for(profile, disk)) {
+        if (cut_short && row.result == CheckResult::unknown)
+            row = {.id = row.id, .title = row.title, .limit = row.limit};
+        finding.rows.push_back(std::move(row));
+    }
+}
+
+// A plug-pull test that saw no power cut counts as not run.
+std::optional<GateRecord> record_for(std::string_view gate, const RunOutcome& outcome) {
+    const auto found = std::ranges::find(outcome.records, gate, &GateRecord::id);
+    if (found == outcome.records.end() || found->kind != RecordKind::gate) return std::nullopt;
+    const bool decided = found->verdict == Verdict::pass || found->verdict == Verdict::fail;
+    if (role_of(gate).kind == Kind::power_cut && !decided) return std::nullopt;
+    return *found;
+}
+
+Finding finding_of(std::string_view gate, std::optional<GateRecord> given, const Profile& profile) {
+    Finding finding{role_of(gate), std::string(gate), std::move(given)};
+    const GateRole& role = finding.role;
     std::vector<Check>& rows = finding.rows;
+    if (!finding.record) {
+        finding.reason = finding.gate + " was not run";
+        if (role.presence == Presence::expected) rows = {not_run_row(role)};
+        return finding;
+    }
+    const GateRecord& record = *finding.record;
+    if (missed_own_speed_target(record)) {
+        rows = {
+            {record.id, "Efficiency of Promtact's WAL", "below its target", "at its target",
+             CheckResult::warning, "if you use that WAL, measure it with promtact wal bench",
+             record.summary}};
+        return finding;
+    }
     rows = recorded_checks(record.parameters);
     if (rows.empty() || result_of(record.verdict) > finding.worst())
         rows.push_back(gate_row(record));
     // Release 0.4.0 recorded a check that it skipped on a busy disk as not run.
     if (rows.back().id == "disk_in_use" && rows.front().result == CheckResult::not_run)
         rows.front().result = CheckResult::unknown;
-    if (rows.front().result == CheckResult::unknown && rows.front().id == snapshot_row &&
-        safe_size_for(record, profile) >= profile.snapshot_bytes)
-        rows.front().result = CheckResult::pass;
-    if (record.verdict != Verdict::pass || result_covers(record, profile)) return;
-    const Profile measured = recorded_profile(record.parameters);
-    const std::string flags(strings::trimmed(measured.flags()));
-    std::string remedy = "run " + how_to_repeat(record, outcome);
-    if (finding.role.kind == Kind::snapshot)
-        remedy += "; if that does not decide it, add --bulk-io force at a quiet time";
-    rows.push_back(
-        {record.id + "_profile", std::string(finding.role.title), "another profile", "this profile",
-         CheckResult::unknown, std::move(remedy),
-         "measured only for " + measured.text() +
-             (flags.empty() ? "" : "; to ask about that, give the probe " + flags)});
-}
-
-Finding finding_of(Standing standing, const RunOutcome& outcome) {
-    const Profile& profile = outcome.profile;
-    Finding finding{role_of(standing.gate), std::move(standing)};
-    const GateRole& role = finding.role;
-    if (!finding.source.record) {
-        finding.reason = finding.source.why_none;
-        if (role.presence != Presence::expected) return finding;
-        finding.rows = {answer_row(
-            finding.source.gate, std::string(role.title), {}, std::string(role.how_to_run))};
-        return finding;
-    }
-    const GateRecord& record = *finding.source.record;
-    if (of_another_layout(record, profile)) {
-        finding.reason = record.id + " was run only for another --snapshot-directory";
-        finding.rows = {
-            {record.id + "_profile", std::string(role.title), "another layout", "this layout",
-             CheckResult::unknown,
-             "give the same --snapshot-directory, or run " + how_to_repeat(record, outcome),
-             finding.reason}};
-        return finding;
-    }
-    if (missed_own_speed_target(record)) {
-        finding.rows = {
-            {record.id, "Efficiency of Promtact's WAL", "below its target", "at its target",
-             CheckResult::warning, "if you use that WAL, measure it with promtact wal bench",
-             record.summary}};
-        return finding;
-    }
-    add_recorded_rows(finding, outcome);
     finding.reason = reason_of(finding, profile);
-    if (role.kind == Kind::latency) {
-        const DiskMeasurement disk = read_disk_measurement(record.measurements, record.samples);
-        // A gate that has failed leaves out its timed writes, so a longer run would not help.
-        const bool cut_short = record.verdict == Verdict::fail && disk.duration_ns == 0;
-        for (Check& row : disk_checks_for(profile, disk)) {
-            if (cut_short && row.result == CheckResult::unknown)
-                row = {.id = row.id, .title = row.title, .limit = row.limit};
-            finding.rows.push_back(std::move(row));
-        }
-    } else if (
-        role.kind == Kind::device_latency && record.verdict != Verdict::fail &&
+    if (role.kind == Kind::latency) add_latency_rows(finding, profile);
+    if (role.kind == Kind::device_latency && record.verdict != Verdict::fail &&
         parameter_of(record, "target") == "block device") {
         if (const DiskFinding speed = latency_finding(record, profile); speed.suitable == false) {
             finding.reason = "on the block device, " + speed.reason;
-            finding.rows = {answer_row(
+            rows = {answer_row(
                 record.id, "Gate " + record.id, {Fitness::no, finding.reason},
                 "use a faster device")};
         }
-    }
-    if (const auto& weaker = finding.source.weaker) {
-        finding.reason += " (on " + date_of(record) + "; no later run measured enough to clear it)";
-        if (is_grey(weaker->verdict)) finding.rows.push_back(gate_row(*weaker));
     }
     return finding;
 }
@@ -177,55 +161,49 @@ PathVerdict path_of(const PeerSummary& peer) {
     return path;
 }
 
+// A path passes if every check that it failed is waived.
+PathVerdict path_after_waivers(const PeerSummary& peer, std::span<const std::string> waived) {
+    PathVerdict path = path_of(peer);
+    if (peer.verdict != Verdict::fail) return path;
+    for (Check& row : path_checks({&peer, 1}))
+        if (row.result >= CheckResult::unknown && !waive(row, waived)) return path;
+    path.warnings.push_back("waived: " + peer.reason);
+    path.fitness = {Fitness::yes, ""};
+    return path;
+}
+
 Finding
 network_finding(const GateRole& role, const RunOutcome& outcome, std::vector<PathVerdict>& paths) {
-    const std::vector<PeerSummary> peers = standing_paths(outcome);
-    std::ranges::transform(peers, std::back_inserter(paths), path_of);
-    Finding finding{role, standing_result(outcome, std::string(role.id)), path_checks(peers)};
+    Finding finding{role, std::string(role.id), record_for(role.id, outcome)};
+    std::vector<PeerSummary> peers;
+    if (finding.record) peers = recorded_peers(*finding.record);
+    for (const PeerSummary& peer : peers)
+        paths.push_back(path_after_waivers(peer, outcome.settings.waived));
+    finding.rows = path_checks(peers);
     if (!paths.empty()) finding.reason = assess_paths(paths).reason;
     Assessment of_gate;
-    if (const auto& record = finding.source.record)
+    if (const auto& record = finding.record)
         of_gate = {fitness_of(record->verdict), record->reason};
     if (paths.empty() && of_gate.answer == Fitness::yes)
-        of_gate = {Fitness::unknown, finding.source.gate + " measured no path"};
-    // A peer that did not answer has a row of its own, unless an earlier pass stands.
-    const bool by_a_peer =
-        of_gate.answer == Fitness::unknown &&
-        std::ranges::count(
-            recorded_peers(*finding.source.record), Verdict::error, &PeerSummary::verdict) > 0;
-    if (by_a_peer || result_of(of_gate.answer) <= finding.worst()) return finding;
+        of_gate = {Fitness::unknown, finding.gate + " measured no path"};
+    if (result_of(of_gate.answer) <= finding.worst()) return finding;
     finding.reason = of_gate.reason;
     finding.rows.push_back(
         answer_row("network", std::string(role.title), of_gate, std::string(role.how_to_run)));
     return finding;
 }
 
-// The host facts of all overlays are alike, but the gate names the device below each.
-Standing on_this_overlay(Standing writes, const StorageStack& stack) {
-    if (!writes.record || stack.mount.filesystem != "overlay") return writes;
-    const std::string device = parameter_of(*writes.record, "device");
-    if (device.empty() || device == (stack.device ? stack.device->name : "unknown")) return writes;
-    // The fingerprint of the filesystem has matched, so the device was only renamed.
-    if (stack.device && device != "unknown" && !origin_of(*writes.record).filesystem.empty())
-        return writes;
-    return {
-        {.gate = writes.gate,
-         .why_none = writes.gate + " measured an overlay on device " + device}};
-}
-
 std::set<std::string> plain_gates(const RunOutcome& outcome) {
     std::set<std::string> ids;
     for (const GateRecord& record : outcome.records)
         if (record.kind == RecordKind::gate) ids.insert(record.id);
-    for (const DiskResult& result : outcome.earlier)
-        ids.insert(result.gate);
     std::erase_if(ids, [](const std::string& id) { return role_of(id).kind != Kind::plain; });
     return ids;
 }
 
 void add_mount(const StorageStack& stack, std::vector<Finding>& all) {
-    const std::string& loses = stack.not_durable.empty() ? stack.lost_below : stack.not_durable;
-    if (loses.empty()) return;
+    const std::optional<Check> mount = mount_check(stack);
+    if (!mount) return;
     const std::string replaced = gate_for(Kind::latency);
     for (Finding& finding : all) {
         std::erase_if(finding.rows, [&](const Check& row) {
@@ -233,67 +211,54 @@ void add_mount(const StorageStack& stack, std::vector<Finding>& all) {
                    (row.result != CheckResult::fail || !stack.not_durable.empty());
         });
     }
-    const Check row{
-        "durable_mount",
-        "Durable writes",
-        "lost in a power cut",
-        "flushed to a disk",
-        CheckResult::fail,
-        "use a filesystem on a real disk, with its flushes enabled",
-        loses};
-    all.insert(all.begin(), Finding{.role = {.part = Part::disk}, .rows = {row}, .reason = loses});
+    all.insert(
+        all.begin(),
+        Finding{.role = {.part = Part::disk}, .rows = {*mount}, .reason = mount->detail});
+}
+
+// Why a required gate's result cannot qualify the disk; empty if it can.
+std::string why_lacking(const Finding& finding, const Profile& profile) {
+    if (!finding.record || finding.record->verdict != Verdict::pass) return finding.reason;
+    if (finding.role.kind != Kind::latency) return {};
+    const GateRecord& record = *finding.record;
+    const std::optional<bool> fast = latency_finding(record, profile).suitable;
+    if (fast) {
+        // A short run can fail a check, but waiving that check does not make it long enough.
+        const std::chrono::nanoseconds measured(recorded_scalar(record, "timed_duration"));
+        return *fast || measured >= disk_duration_min ? ""
+                                                      : "the run is too short to qualify a disk";
+    }
+    return finding.reason;
 }
 
 // A disk that nothing speaks against still needs a pass of each required gate.
 void add_missing(const RunOutcome& outcome, std::vector<Finding>& all) {
     const auto failed = [](const Finding& one) {
-        return one.role.part == Part::disk && one.worst() == CheckResult::fail;
+        return one.role.part == Part::disk && one.role.kind != Kind::power_cut &&
+               one.worst() == CheckResult::fail;
     };
-    const auto lacking = std::ranges::find_if(all, [&](const Finding& one) {
-        if (one.role.presence != Presence::required) return false;
-        const auto& record = one.source.record;
-        if (!record || record->verdict != Verdict::pass) return true;
-        return one.role.kind == Kind::latency &&
-               !latency_finding(*record, outcome.profile).suitable;
-    });
-    if (lacking == all.end() || std::ranges::any_of(all, failed)) return;
-    if (lacking->role.kind == Kind::latency || !lacking->source.record) {
-        lacking->reason += "; run promtact gates run";
-        for (const Kind kind :
-             {Kind::log, Kind::latency, Kind::snapshot, Kind::health, Kind::hardware})
-            lacking->reason += " " + gate_for(kind);
-        lacking->reason += " --directory " + outcome.directory.string() + outcome.profile.flags();
+    if (std::ranges::any_of(all, failed)) return;
+    for (Finding& finding : all) {
+        if (finding.role.presence != Presence::required) continue;
+        const std::string why = why_lacking(finding, outcome.profile);
+        if (why.empty()) continue;
+        if (finding.worst() == CheckResult::unknown) return;
+        const std::string& command = outcome.settings.command;
+        finding.reason = why;
+        if (!finding.record && !command.empty()) finding.reason += "; run " + command;
+        finding.rows.push_back(answer_row(
+            disk_row, "Disk", {Fitness::unknown, why},
+            command.empty() ? std::string(finding.role.how_to_run) : "run " + command));
+        return;
     }
-    if (lacking->worst() == CheckResult::unknown) return;
-    lacking->rows.push_back(answer_row(
-        "disk", "Disk", {Fitness::unknown, lacking->reason},
-        std::string(lacking->role.how_to_run)));
 }
 
-void date_earlier_rows(Finding& finding, const RunOutcome& outcome) {
-    const Kind kind = finding.role.kind;
-    if (!finding.source.earlier || kind == Kind::power_cut || kind == Kind::paths) return;
-    const GateRecord& record = *finding.source.record;
-    const std::optional<GateRecord>& weaker = finding.source.weaker;
-    const std::string repeat = how_to_repeat(record, outcome, weaker && is_light_load(*weaker));
-    if (weaker && weaker->revision == three_rules::damaged_revision)
-        finding.reason += "; of the newest run, " + weaker->reason;
-    if (weaker) finding.reason += "; to clear it, run " + repeat;
-    const bool ran_again = std::ranges::count(outcome.records, record.id, &GateRecord::id) > 0;
-    const Profile then = recorded_profile(record.parameters);
-    for (Check& row : finding.rows) {
-        const auto add = [&](const std::string& text) {
-            row.detail += (row.detail.empty() ? "" : "; ") + text;
-        };
-        if (row.result == CheckResult::warning && ran_again)
-            add("from the run of " + record.run.started_at);
-        if (row.result != CheckResult::fail) continue;
-        add((is_estimate(record) ? "estimated on " : "measured on ") + date_of(record));
-        if (then != outcome.profile && finding.role.bound != GateRole::Bound::nothing)
-            row.detail += " for " + then.text();
-        if (!finding.source.campaign.empty())
-            row.detail += " (see " + finding.source.campaign.string() + ")";
-        if (kind != Kind::volume) row.remedy += "; then repeat " + repeat;
+void apply_waivers(std::span<const std::string> named, HostFindings& found) {
+    for (Finding& finding : found.all) {
+        for (Check& row : finding.rows) {
+            if (waive(row, named) && std::ranges::count(found.waived, row.id) == 0)
+                found.waived.push_back(row.id);
+        }
     }
 }
 
@@ -341,7 +306,31 @@ DiskFinding latency_finding(const GateRecord& record, const Profile& profile) {
     return speed;
 }
 
-HostFindings collect_findings(const RunOutcome& outcome, const StorageStack& stack) {
+bool decides_the_verdict(const GateRecord& record) {
+    return role_of(record.id).kind != GateRole::Kind::own_logic &&
+           role_of(record.id).kind != GateRole::Kind::power_cut &&
+           !finding_rules::missed_own_speed_target(record);
+}
+
+std::optional<Check> mount_check(const StorageStack& stack) {
+    const std::string& loses = stack.not_durable.empty() ? stack.lost_below : stack.not_durable;
+    if (loses.empty()) return std::nullopt;
+    return Check{
+        mount_row,
+        "Durable writes",
+        "lost in a power cut",
+        "flushed to a disk",
+        CheckResult::fail,
+        "use a filesystem on a real disk, with its flushes enabled",
+        loses};
+}
+
+Check not_run_row(const GateRole& role) {
+    const std::string_view id = role.kind == GateRole::Kind::paths ? "network" : role.id;
+    return answer_row(std::string(id), std::string(role.title), {}, std::string(role.how_to_run));
+}
+
+HostFindings collect_findings(const RunOutcome& outcome) {
     namespace rules = finding_rules;
     HostFindings found;
     for (const GateRole& role : gate_roles()) {
@@ -349,22 +338,21 @@ HostFindings collect_findings(const RunOutcome& outcome, const StorageStack& sta
             found.all.push_back(rules::network_finding(role, outcome, found.paths));
             continue;
         }
-        Standing standing = standing_result(outcome, std::string(role.id));
-        if (role.kind == rules::Kind::latency) {
-            standing = rules::on_this_overlay(std::move(standing), stack);
-            const auto& cut = found.of(rules::Kind::power_cut).source.record;
-            if (standing.record && cut) answer_unseen_flushes(*standing.record, *cut);
+        std::optional<GateRecord> record = rules::record_for(role.id, outcome);
+        if (role.kind == rules::Kind::latency && record) {
+            const auto& own = found.of(rules::Kind::power_cut).record;
+            if (const auto& cut = own ? own : outcome.power_cut)
+                answer_unseen_flushes(*record, *cut);
         }
-        found.all.push_back(rules::finding_of(std::move(standing), outcome));
+        found.all.push_back(rules::finding_of(role.id, std::move(record), outcome.profile));
     }
     for (const std::string& id : rules::plain_gates(outcome))
-        found.all.push_back(rules::finding_of(standing_result(outcome, id), outcome));
+        found.all.push_back(rules::finding_of(id, rules::record_for(id, outcome), outcome.profile));
     std::erase_if(found.all, std::not_fn(rules::concerns_the_host));
-    rules::add_mount(stack, found.all);
+    rules::add_mount(outcome.storage, found.all);
+    rules::apply_waivers(outcome.settings.waived, found);
+    diagnose_rows(found, outcome.profile);
     rules::add_missing(outcome, found.all);
-    found.diagnoses = diagnose_rows(found.all, outcome.profile);
-    for (Finding& finding : found.all)
-        rules::date_earlier_rows(finding, outcome);
     return found;
 }
 

@@ -5,11 +5,12 @@
 // host_verdict.cpp derives every answer from them.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <vector>
 
 #include <promtact/gates/disk_verdict.hpp>
-#include <promtact/gates/standing.hpp>
+#include <promtact/gates/runner.hpp>
 #include <promtact/gates/storage_stack.hpp>
 
 #include "framework/record/roles_internal.hpp"
@@ -17,10 +18,15 @@
 
 namespace promtact::gates {
 
-/// The rows of one gate's standing result, or of something that is no gate, such as the mount.
+/// The row that says which required check a run lacks.
+inline constexpr const char* disk_row = "disk";
+inline constexpr const char* mount_row = "durable_mount";
+
+/// The rows of one gate's result, or of something that is no gate, such as the mount.
 struct Finding {
     GateRole role{};
-    Standing source{};
+    std::string gate{};
+    std::optional<GateRecord> record{};
     std::vector<Check> rows{};
     std::string reason{};     // the worst of the rows, in a sentence
     bool by_the_host = false; // it failed, but only for causes that clear the disk
@@ -32,20 +38,30 @@ struct HostFindings {
     std::vector<Finding> all{};
     std::vector<Diagnosis> diagnoses{};
     std::vector<PathVerdict> paths{};
+    std::vector<std::string> waived{};
+    bool disturbed = false; // a check is undecided because of another program's load
 
     /// Requires: the kind's gate is expected or required
     [[nodiscard]] const Finding& of(GateRole::Kind kind) const;
 };
 
-HostFindings collect_findings(const RunOutcome& outcome, const StorageStack& stack);
+HostFindings collect_findings(const RunOutcome& outcome);
+HostVerdict verdict_of_findings(const HostFindings& findings, const RunOutcome& outcome);
 
-/// A warning for each gate whose failure was cleared, until that is 30 days old. It is now `now_s`,
-/// or the time of the newest result if that is later.
-std::vector<Check>
-cleared_failure_rows(const RunOutcome& outcome, const HostFindings& findings, std::int64_t now_s);
+/// Gives each row at most one cause, whose remedy replaces its own. A check that failed because of
+/// another program's load becomes undecided.
+void diagnose_rows(HostFindings& findings, const Profile& profile);
 
-/// Gives each row at most one cause, whose remedy replaces its own. Changes no result.
-std::vector<Diagnosis> diagnose_rows(std::span<Finding> findings, const Profile& profile);
+/// The failed row of a mount on which synced writes are not durable; nothing for any other.
+std::optional<Check> mount_check(const StorageStack& stack);
+/// The row of an expected gate that has no result.
+Check not_run_row(const GateRole& role);
+/// True for a row of the paths to other hosts.
+bool is_network_row(const Check& row);
+/// True for a row that belongs neither to a path nor to the plug-pull test.
+bool is_host_row(const Check& row);
+/// Makes a warning of a row that failed or is undecided, if it is named and can be waived.
+bool waive(Check& row, std::span<const std::string> named);
 
 /// What a result with measurements of latency says by itself.
 DiskFinding latency_finding(const GateRecord& record, const Profile& profile);
@@ -56,8 +72,6 @@ Check answer_row(
 
 /// HostVerdict::disk.
 Assessment assess_disk(const HostFindings& findings);
-/// The same with the campaign that it rests on, which the reason names unless it is the run's.
-Qualification disk_qualification(const HostFindings& findings, const RunOutcome& outcome);
 
 /// Whether the wait for a CPU is a large part of that pattern's delays.
 bool waited_for_cpu(

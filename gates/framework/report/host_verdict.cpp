@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include <promtact/base/clock.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/gates/disk_verdict.hpp>
 #include <promtact/gates/format.hpp>
@@ -58,15 +57,10 @@ void take_disk_metrics(const GateRecord& writes, HostVerdict& verdict) {
 
 void add_rows(const HostFindings& findings, HostVerdict& verdict) {
     std::size_t passed = 0;
-    bool unbound = false;
     for (const Finding& finding : findings.all) {
-        const Standing& source = finding.source;
-        if (finding.role.part == Part::disk && finding.role.kind != Kind::power_cut &&
-            source.earlier)
-            unbound = unbound || origin_of(*source.record).machine.empty();
         const std::size_t warnings = verdict.warnings.size();
         for (const Check& row : finding.rows) {
-            const bool plain = finding.role.part == Part::host && row.id == source.gate;
+            const bool plain = finding.role.part == Part::host && row.id == finding.gate;
             if (plain && row.result == CheckResult::pass) {
                 ++passed;
             } else {
@@ -75,18 +69,17 @@ void add_rows(const HostFindings& findings, HostVerdict& verdict) {
         }
         if (finding.role.part == Part::network) verdict.warnings.resize(warnings); // in `paths`
     }
-    if (unbound && verdict.disk.answer == Fitness::yes) {
-        verdict.add(
-            {"origin", "Machine of the results", "not recorded", "this one", CheckResult::warning,
-             "measure again with this release"});
-    }
     if (passed == 0) return;
     verdict.add(
         {other_gates_row, "Other gates", grouped(passed) + " passed", "none fails",
          CheckResult::pass});
 }
 
-HostVerdict decide(const RunOutcome& outcome, const HostFindings& findings, std::int64_t now_s) {
+} // namespace
+} // namespace verdict_rules
+
+HostVerdict verdict_of_findings(const HostFindings& findings, const RunOutcome& outcome) {
+    namespace rules = verdict_rules;
     const StorageFacts& storage = outcome.facts.storage;
     HostVerdict verdict{
         .kernel = outcome.facts.kernel.release,
@@ -96,49 +89,42 @@ HostVerdict decide(const RunOutcome& outcome, const HostFindings& findings, std:
         .disk = assess_disk(findings),
         .paths = findings.paths,
         .diagnoses = findings.diagnoses,
-        .profile = outcome.profile};
+        .profile = outcome.profile,
+        .waived = findings.waived};
     for (const Finding& finding : findings.all) {
-        if (!finding.source.record) continue;
-        const Assessment answer = assess(finding);
+        if (!finding.record) continue;
+        const Assessment answer = rules::assess(finding);
         const bool in_disk =
             finding.role.presence == GateRole::Presence::required && !finding.by_the_host;
-        if (finding.role.kind == Kind::latency) take_disk_metrics(*finding.source.record, verdict);
-        if (finding.role.part == Part::network) {
+        if (finding.role.kind == rules::Kind::latency)
+            rules::take_disk_metrics(*finding.record, verdict);
+        if (finding.role.part == rules::Part::network) {
             verdict.network = answer;
         } else if (answer.answer != Fitness::yes && !in_disk) {
-            verdict.failed_gates.push_back({finding.source.gate, answer});
+            verdict.failed_gates.push_back({finding.gate, answer});
         }
     }
-    add_rows(findings, verdict);
-    for (Check& row : cleared_failure_rows(outcome, findings, now_s))
-        verdict.add(std::move(row));
-    const auto& snapshots = findings.of(Kind::snapshot).source.record;
-    if (snapshots && !of_another_layout(*snapshots, outcome.profile)) {
-        const std::uint64_t bytes = safe_size_for(*snapshots, outcome.profile);
+    rules::add_rows(findings, verdict);
+    if (const auto& snapshots = findings.of(rules::Kind::snapshot).record) {
+        const std::uint64_t bytes = recorded_scalar(*snapshots, safe_size_measurement);
         if (bytes < outcome.profile.snapshot_bytes) verdict.safe_snapshot_bytes = bytes;
     }
-    PROMTACT_ASSERT(verdict.overall().answer == assess({.rows = verdict.checks}).answer);
+    if (findings.disturbed) {
+        verdict.advice =
+            "another program's load disturbed the run, so repeat it when the host is idle";
+        if (!outcome.settings.command.empty()) verdict.advice += ": " + outcome.settings.command;
+    }
+    PROMTACT_ASSERT(verdict.overall().answer == rules::assess({.rows = verdict.checks}).answer);
     return verdict;
 }
-
-// An undecided host may be qualified for smaller snapshots.
-void try_smaller_snapshots(RunOutcome outcome, const StorageStack& stack, HostVerdict& verdict) {
-    const std::uint64_t bytes = smallest_standing_size(outcome);
-    if (bytes == 0 || bytes == std::exchange(outcome.profile.snapshot_bytes, bytes)) return;
-    if (decide(outcome, collect_findings(outcome, stack), 0).overall().answer != Fitness::yes)
-        return;
-    verdict.safe_snapshot_bytes = bytes;
-    verdict.qualified_for_safe_size = true;
-}
-
-} // namespace
-} // namespace verdict_rules
 
 Assessment assess_disk(const HostFindings& findings) {
     std::vector<Assessment> each;
     bool at_fault = false;
     for (const Finding& finding : findings.all) {
-        if (finding.role.part != GateRole::Part::disk) continue;
+        if (finding.role.part != GateRole::Part::disk ||
+            finding.role.kind == GateRole::Kind::power_cut)
+            continue;
         each.push_back(verdict_rules::assess(finding));
         at_fault = at_fault || (each.back().answer == Fitness::no && !finding.by_the_host);
     }
@@ -150,28 +136,10 @@ Assessment assess_disk(const HostFindings& findings) {
     }
     if (disk.answer != Fitness::yes) return disk;
     disk.reason = findings.of(GateRole::Kind::latency).reason;
-    const auto& snapshots = findings.of(GateRole::Kind::snapshot).source.record;
+    const auto& snapshots = findings.of(GateRole::Kind::snapshot).record;
     if (snapshots && is_estimate(*snapshots))
         disk.reason += "; the snapshot check used a harmless load";
-    if (!findings.of(GateRole::Kind::power_cut).source.record)
-        disk.reason += "; power-loss safety is untested";
     return disk;
-}
-
-Qualification disk_qualification(const HostFindings& findings, const RunOutcome& outcome) {
-    const Assessment disk = assess_disk(findings);
-    const Finding* deciding = &findings.of(GateRole::Kind::latency);
-    for (const Finding& finding : findings.all) {
-        if (finding.role.part == GateRole::Part::disk && finding.source.record &&
-            finding.worst() > std::max(deciding->worst(), CheckResult::warning))
-            deciding = &finding;
-    }
-    Qualification answer{
-        disk.answer == Fitness::yes, disk.reason, deciding->source.campaign,
-        disk.answer == Fitness::unknown};
-    if (!answer.campaign.empty() && answer.campaign != outcome.campaign)
-        answer.reason += " (see " + answer.campaign.string() + ")";
-    return answer;
 }
 
 std::string_view to_string(Fitness fitness) noexcept {
@@ -217,6 +185,9 @@ Assessment HostVerdict::overall() const {
     std::vector<Assessment> parts{disk};
     if (disk.answer == Fitness::untested)
         parts.front() = {Fitness::unknown, "the disk was not tested"};
+    const auto cut = std::ranges::find(checks, gate_for(GateRole::Kind::power_cut), &Check::id);
+    if (cut != checks.end() && cut->result == CheckResult::not_run)
+        parts.push_back({Fitness::yes, "power-loss safety is untested"});
     if (network.answer == Fitness::untested) {
         parts.push_back({Fitness::yes, "the network was not tested"});
     } else {
@@ -233,11 +204,14 @@ Assessment HostVerdict::overall() const {
         worst.reason = "it is " + partly;
     if (profile != Profile{}) worst.reason += "; judged for " + profile.text();
     const auto explained = std::ranges::find_if(checks, [&](const Check& row) {
-        return row.result == CheckResult::fail && diagnosis_of(row) != nullptr;
+        return row.result >= CheckResult::unknown && diagnosis_of(row) != nullptr;
     });
     if (explained != checks.end() && diagnoses.front().cause != Cause::volume)
         worst.reason += "; diagnosis: " + diagnoses.front().summary;
-    if (worst.answer != Fitness::yes) return worst;
+    if (worst.answer != Fitness::yes) {
+        if (!advice.empty()) worst.reason += "; " + advice;
+        return worst;
+    }
     for (const std::string& warning : warnings)
         worst.reason += "; warning: " + warning;
     if (const std::string skipped = not_run_text(); !skipped.empty())
@@ -249,24 +223,6 @@ std::string HostVerdict::headline() const {
     if (const std::string partly = partial_text(); !partly.empty()) return "This host is " + partly;
     const Assessment all = overall();
     return "This host is " + answer_text(all.answer) + ": " + all.reason;
-}
-
-HostVerdict host_verdict(const RunOutcome& outcome) {
-    const StorageStack stack = inspect_storage(outcome.directory);
-    const HostFindings findings = collect_findings(outcome, stack);
-    HostVerdict verdict = verdict_rules::decide(outcome, findings, unix_seconds_now());
-    if (verdict.overall().answer == Fitness::unknown)
-        verdict_rules::try_smaller_snapshots(outcome, stack, verdict);
-    verdict.disk.reason = disk_qualification(findings, outcome).reason;
-    if (findings.of(GateRole::Kind::latency).source.earlier) verdict.add_age(unix_seconds_now());
-    return verdict;
-}
-
-HostVerdict recorded_host_verdict(const RunOutcome& outcome, std::int64_t now_s) {
-    HostVerdict verdict = verdict_rules::decide(outcome, collect_findings(outcome, {}), now_s);
-    if (verdict.overall().answer == Fitness::unknown)
-        verdict_rules::try_smaller_snapshots(outcome, {}, verdict);
-    return verdict;
 }
 
 } // namespace promtact::gates

@@ -19,8 +19,10 @@ namespace host_verdict_test {
 
 using host_results::disk_with;
 using host_results::ended;
+using host_results::judged;
 using host_results::ms;
 using host_results::network_with;
+using host_results::with_row;
 using ::testing::HasSubstr;
 
 RunOutcome run_with(std::uint64_t disk_ns, std::vector<GateRecord> more = {}) {
@@ -47,8 +49,8 @@ TEST(HostVerdict, OnlyAPassedPlugPullOfItsFilesystemAnswersForUnseenFlushes) {
         return on(record, "tank", std::move(more));
     };
     const auto answer = [](const GateRecord& disk, const GateRecord& cut) {
-        const RunOutcome run{.records = {ended("direct_wal"), disk, cut}, .directory = "/proc"};
-        const Fitness overall = host_verdict(run).overall().answer;
+        const RunOutcome run = judged({.records = {ended("direct_wal"), disk}, .power_cut = cut});
+        const Fitness overall = run.verdict.overall().answer;
         EXPECT_EQ(summarize_storage(run).front().suitable == true, overall == Fitness::yes);
         return overall;
     };
@@ -61,7 +63,17 @@ TEST(HostVerdict, OnlyAPassedPlugPullOfItsFilesystemAnswersForUnseenFlushes) {
     EXPECT_EQ(
         answer(writes({unseen}), on(ended("plug_pull", Verdict::vacuous), "tank")),
         Fitness::unknown);
-    EXPECT_EQ(answer(writes({unseen}), on(ended("plug_pull", Verdict::fail), "tank")), Fitness::no);
+    EXPECT_EQ(
+        answer(writes({unseen}), on(ended("plug_pull", Verdict::fail), "tank")), Fitness::unknown);
+
+    const Parameter withheld{"flushes_withheld", true};
+    GateRecord hidden = writes({unseen, withheld});
+    hidden.verdict = Verdict::fail;
+    const GateRecord battery = on(ended("plug_pull"), "tank", {withheld});
+    EXPECT_EQ(answer(hidden, passed), Fitness::no);
+    EXPECT_EQ(answer(hidden, battery), Fitness::yes);
+    hidden.parameters.push_back({damaged_block_parameter, true});
+    EXPECT_EQ(answer(hidden, battery), Fitness::no);
 
     const Parameter fuse{"mount_fingerprint", std::string("one")};
     EXPECT_EQ(answer(writes({unseen, fuse}), passed), Fitness::unknown);
@@ -115,7 +127,7 @@ TEST(HostVerdict, IsTheWorstOfDiskNetworkAndOtherGates) {
          Fitness::yes, "warning for a: 1.99 % of idle round trips are lost"}};
     for (const Row& row : rows) {
         SCOPED_TRACE(row.name);
-        const HostVerdict verdict = recorded_host_verdict(row.run);
+        const HostVerdict verdict = host_verdict(row.run);
         EXPECT_EQ(verdict.overall().answer, row.answer);
         EXPECT_THAT(verdict.headline(), HasSubstr(row.reason));
         EXPECT_EQ(
@@ -140,34 +152,72 @@ TEST(HostVerdict, AHostShortOfCpuIsRefusedButNotItsDisk) {
         RunOutcome run = run_with(disk_ns + 20 * ms);
         run.records[1].measurements.push_back({"cpu_wait_p99", "ns", "", Scalar{20 * ms}});
         run.records[1].measurements.push_back({"p99_without_cpu_wait", "ns", "", Scalar{disk_ns}});
-        const HostVerdict verdict = recorded_host_verdict(run);
+        const HostVerdict verdict = host_verdict(run);
         const bool fast = disk_ns == ms;
         EXPECT_EQ(verdict.overall().answer, Fitness::no);
         EXPECT_EQ(verdict.disk.answer, fast ? Fitness::unknown : Fitness::no);
-        const std::string page = html_report(run);
+        const std::string page = html_report(judged(run));
         EXPECT_EQ(page.find("short of CPU") < page.find(">Synced overwrite"), fast);
         for (const char* blame : {"NOT suitable", "faster disk"})
             EXPECT_EQ(page.find(blame) == std::string::npos, fast) << blame;
     }
 }
 
-TEST(HostVerdict, ACgroupLimitExplainsOnlyTheRunThatHadIt) {
-    GateReport report;
-    add_check(report, {.id = "io_limit", .result = CheckResult::warning, .remedy = "lift it"});
-    GateRecord health = ended("host_health");
-    health.parameters = report.parameters;
-    for (const bool together : {true, false}) {
-        const std::string page = html_report(
-            {.directory = "/proc",
-             .earlier = {
-                 {"durable_write_file", disk_with(20 * ms), "a"},
-                 {health.id, health, together ? "a" : "b"}}});
-        for (const char* blame : {"NOT suitable", "faster disk"})
-            EXPECT_EQ(page.find(blame) == std::string::npos, together) << blame;
-    }
+TEST(HostVerdict, ACgroupLimitExplainsASlowDisk) {
+    const GateRecord health = with_row("host_health", "io_limit", CheckResult::warning);
+    const std::string page = html_report(judged(run_with(20 * ms, {health})));
+    EXPECT_THAT(page, HasSubstr("This host is NOT qualified"));
+    for (const char* blame : {"NOT suitable", "faster disk"})
+        EXPECT_EQ(page.find(blame), std::string::npos) << blame;
 }
 
-TEST(HostVerdict, DiagnosesGiveOneRemedyPerCauseAndChangeNoAnswer) {
+TEST(HostVerdict, AnotherProgramsLoadLeavesTheRunUndecided) {
+    RunOutcome run{.records = {ended("direct_wal"), host_results::disturbed_disk()}};
+    run.settings.command = "promtact gates";
+    EXPECT_THAT(
+        host_verdict(run).headline(),
+        ::testing::ContainsRegex("undecided: .*repeat it when the host is idle: promtact gates"));
+    run.records.push_back(with_row("host_health", "open_files", CheckResult::fail));
+    EXPECT_EQ(judge_run(run).summary.checks, std::vector<std::string>{"open_files"});
+
+    run = run_with(21 * ms, {with_row("host_health", "cpu_throttling", CheckResult::pass)});
+    run.records[1].measurements.push_back({"cpu_wait_p99", "ns", "", Scalar{20 * ms}});
+    run.records[1].measurements.push_back({"p99_without_cpu_wait", "ns", "", Scalar{ms}});
+    EXPECT_EQ(judge_run(run).summary.answer, Fitness::unknown);
+    run.records[2] = with_row("host_health", "cpu_throttling", CheckResult::warning);
+    EXPECT_EQ(judge_run(run).summary.answer, Fitness::no) << "a quota is no other program";
+}
+
+TEST(HostVerdict, AWaiverCoversOnlyItsCheckAndNoLostData) {
+    const auto with = [](RunOutcome run, std::vector<std::string> waived) {
+        run.settings.waived = std::move(waived);
+        return host_verdict(run);
+    };
+    const RunOutcome limited =
+        run_with(ms, {with_row("host_health", "open_files", CheckResult::fail)});
+    const HostVerdict waived = with(limited, {"open_files", "free_space"});
+    EXPECT_THAT(waived.headline(), ::testing::ContainsRegex("is qualified.*open_files .waived."));
+    EXPECT_EQ(waived.waived_text(), "waived: open_files");
+    EXPECT_EQ(stored_verdict_from_json(to_json(StoredVerdict{waived}), "")->verdict, waived);
+    EXPECT_EQ(with(limited, {"free_space", "host_health"}).overall().answer, Fitness::no);
+
+    RunOutcome slow = run_with(20 * ms);
+    EXPECT_EQ(with(slow, {"overwrite_p99"}).overall().answer, Fitness::yes);
+    slow.records[1].measurements[1].value = Scalar{200 * ms};
+    EXPECT_EQ(with(slow, {"overwrite_p99"}).overall().answer, Fitness::unknown) << "too short";
+
+    RunOutcome lost{.records = {ended("direct_wal", Verdict::fail), host_results::damaged_disk(1)}};
+    EXPECT_EQ(with(lost, {"direct_wal", "durable_write_file"}).waived_text(), "");
+    lost = run_with(ms);
+    lost.storage.lost_below = "zram0 is a RAM disk";
+    EXPECT_EQ(with(lost, {"durable_mount"}).overall().answer, Fitness::no);
+
+    const RunOutcome lossy = run_with(ms, {network_with({{"a", Verdict::fail, ms, 50'000}})});
+    EXPECT_EQ(with(lossy, {"peer_loss"}).overall().answer, Fitness::yes);
+    EXPECT_EQ(with(lossy, {"peer_mtu"}).overall().answer, Fitness::no);
+}
+
+TEST(HostVerdict, DiagnosesGiveOneRemedyPerCauseAndQualifyNoHost) {
     const auto seed = static_cast<std::uint64_t>(::testing::UnitTest::GetInstance()->random_seed());
     SCOPED_TRACE("--gtest_random_seed=" + std::to_string(seed));
     std::uint64_t position = 0;
@@ -198,7 +248,7 @@ TEST(HostVerdict, DiagnosesGiveOneRemedyPerCauseAndChangeNoAnswer) {
             record.parameters = report.parameters;
             run.records.push_back(record);
         }
-        const HostVerdict verdict = recorded_host_verdict(run);
+        const HostVerdict verdict = host_verdict(run);
         for (const Check& check : verdict.checks) {
             const Diagnosis* cause = verdict.diagnosis_of(check);
             if (cause == nullptr) continue;
@@ -209,71 +259,60 @@ TEST(HostVerdict, DiagnosesGiveOneRemedyPerCauseAndChangeNoAnswer) {
         const StoredVerdict stored{verdict, "digest"};
         ASSERT_EQ(stored_verdict_from_json(to_json(stored), "").value_or({}), stored);
         if (round < 10) {
-            EXPECT_EQ(html_report(run).find("<why>"), std::string::npos);
+            EXPECT_EQ(html_report(judged(run)).find("<why>"), std::string::npos);
         }
         for (GateRecord& record : run.records)
             std::erase_if(record.parameters, is_diagnosis_parameter);
-        ASSERT_EQ(recorded_host_verdict(run).overall().answer, verdict.overall().answer);
+        const Fitness unexplained = host_verdict(run).overall().answer;
+        ASSERT_EQ(unexplained == Fitness::yes, verdict.overall().answer == Fitness::yes);
+        if (verdict.advice.empty()) {
+            ASSERT_EQ(unexplained, verdict.overall().answer);
+        }
     }
     EXPECT_GT(explained, 100U);
 }
 
 TEST(HostVerdict, WarnsOfAMissedSpeedTargetOfTheWal) {
     const auto warnings = [](Verdict verdict) {
-        return recorded_host_verdict(run_with(ms, {measured("wal_throughput", verdict)})).warnings;
+        return host_verdict(run_with(ms, {measured("wal_throughput", verdict)})).warnings;
     };
     const auto warns = ::testing::Contains("Efficiency of Promtact's WAL: below its target");
     EXPECT_THAT(warnings(Verdict::fail), warns);
     EXPECT_THAT(warnings(Verdict::pass), ::testing::Not(warns));
 }
 
-TEST(HostVerdict, AMissedSpeedTargetHidesNoOtherResultOfItsGate) {
-    const auto answer = [](const GateRecord& older, const GateRecord& newer) {
-        RunOutcome run = run_with(ms, {newer});
-        run.earlier = {{older.id, older}};
-        return recorded_host_verdict(run).overall().answer;
-    };
-    const GateRecord missed = measured("wal_throughput", Verdict::fail);
-    EXPECT_EQ(answer(ended("wal_throughput", Verdict::fail), missed), Fitness::no);
-    EXPECT_EQ(answer(missed, ended("wal_throughput", Verdict::fail)), Fitness::no);
-}
-
 TEST(HostVerdict, TheReportIsNotGreenWithAFailedNetwork) {
-    EXPECT_THAT(html_report(run_with(ms)), HasSubstr("verdict good\">This host is qualified"));
     EXPECT_THAT(
-        html_report(run_with(ms, {network_with({{"a", Verdict::fail}})})),
+        html_report(judged(run_with(ms))), HasSubstr("verdict good\">This host is qualified"));
+    EXPECT_THAT(
+        html_report(judged(run_with(ms, {network_with({{"a", Verdict::fail}})}))),
         HasSubstr("verdict bad\">This host is NOT qualified: 1 check failed, "));
 }
 
-TEST(HostVerdict, TheReportOpensWithARowForEachGateByArea) {
+TEST(HostVerdict, TheReportLeadsWithWhatFailedAndThenHasARowForEachGateByArea) {
     RunOutcome run = run_with(20 * ms, {ended("bpf_load"), ended("uring_probe")});
     for (GateRecord& record : run.records) {
         record.tier = record.id == "bpf_load"      ? "network"
                       : record.id == "uring_probe" ? "kernel"
                                                    : "storage";
     }
-    const std::string page = html_report(run);
+    run.host = "db1.example.com";
+    const std::string page = html_report(judged(run));
     EXPECT_THAT(
-        page,
-        ::testing::ContainsRegex("io_uring</h3>.*pass</b><code>uring_probe.*Storage</h3>.*pass</"
-                                 "b><code>durable_write_file.*"
-                                 "check bad\">failed check: Synced overwrite p99[^<]*: 20.0 ms.*"
-                                 "namespaces</h3>.*pass</b><code>bpf_load.*Checks of the host"));
+        page, ::testing::ContainsRegex(
+                  "Host: db1.example.com.*Checks of the "
+                  "host.*fail</td>.*io_uring</h3>.*pass</b><code>uring_probe.*Storage</h3>.*pass</"
+                  "b><code>durable_write_file.*"
+                  "check bad\">failed check: Synced overwrite p99[^<]*: 20.0 ms.*"
+                  "namespaces</h3>.*pass</b><code>bpf_load"));
     EXPECT_EQ(page.find("Other gates"), std::string::npos);
 }
 
-TEST(HostVerdict, TheReportOfANetworkRunShowsTheEarlierDiskAndItsReasonOnce) {
+TEST(HostVerdict, TheReportOfANetworkRunAdvisesFromTheEarlierDisk) {
     const std::string page = html_report(
-        {.records = {network_with({{"<a>"}})},
-         .directory = "/proc",
-         .earlier = {{"durable_write_file", disk_with(20 * ms)}}});
-    EXPECT_THAT(
-        page,
-        ::testing::ContainsRegex(
-            "fail</td>.*20.0 ms.*10 ms.*faster disk.*Overwrites over time.*Network to &lt;a"));
+        judged({.records = {network_with({{"<a>"}})}, .earlier_writes = disk_with(ms)}));
+    EXPECT_THAT(page, ::testing::ContainsRegex("Network to &lt;a.*expected commit p50"));
     EXPECT_EQ(page.find("<a>"), std::string::npos);
-    ASSERT_THAT(page, HasSubstr("is over etcd"));
-    EXPECT_EQ(page.find("is over etcd"), page.rfind("is over etcd"));
 }
 
 TEST(HostVerdict, ChecksThePathsOfTheFirstRevisionByTodaysLimit) {
@@ -284,7 +323,7 @@ TEST(HostVerdict, ChecksThePathsOfTheFirstRevisionByTodaysLimit) {
     std::erase_if(record.parameters, [](const Parameter& parameter) {
         return parameter.name.find('_') != std::string::npos;
     });
-    const HostVerdict verdict = recorded_host_verdict(run_with(ms, {record}));
+    const HostVerdict verdict = host_verdict(run_with(ms, {record}));
     ASSERT_EQ(verdict.paths.size(), 4U);
     EXPECT_EQ(verdict.paths[0].fitness, (Assessment{Fitness::no, "no UDP; open the port"}));
     EXPECT_EQ(verdict.paths[1].fitness.answer, Fitness::yes);
@@ -293,7 +332,7 @@ TEST(HostVerdict, ChecksThePathsOfTheFirstRevisionByTodaysLimit) {
 }
 
 TEST(HostVerdict, AStoredAnswerMustFollowFromItsParts) {
-    std::string text = to_json(StoredVerdict{recorded_host_verdict(run_with(20 * ms))});
+    std::string text = to_json(StoredVerdict{host_verdict(run_with(20 * ms))});
     text.replace(text.find("\"no\""), 4, "\"yes\"");
     const auto read = stored_verdict_from_json(text, "verdict.json");
     ASSERT_FALSE(read);

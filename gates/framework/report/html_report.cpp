@@ -9,7 +9,6 @@
 #include <promtact/gates/network_summary.hpp>
 #include <promtact/gates/report.hpp>
 #include <promtact/gates/report_words.hpp>
-#include <promtact/gates/standing.hpp>
 #include <promtact/gates/svg_chart.hpp>
 
 #include "findings_internal.hpp"
@@ -119,16 +118,12 @@ std::string gate_result(const GateRecord& record) {
 std::string open_checks(const GateRecord& record, const HostFindings& findings) {
     std::string html;
     for (const Finding& finding : findings.all) {
-        if (finding.source.gate != record.id) continue;
-        const Standing& source = finding.source;
-        const std::string origin = source.earlier && source.record
-                                       ? ", in the run of " + source.record->run.started_at
-                                       : "";
+        if (finding.gate != record.id) continue;
         for (const Check& row : finding.rows) {
             const bool repeats_gate = record.verdict != Verdict::pass && row.id == record.id;
             if (row.result < CheckResult::warning || repeats_gate) continue;
-            html += element(
-                "span", check_text(row) + origin, "check " + std::string(check_style(row.result)));
+            html +=
+                element("span", check_text(row), "check " + std::string(check_style(row.result)));
         }
     }
     return html;
@@ -162,7 +157,7 @@ std::string gates_by_area(const RunOutcome& outcome) {
         {Tier::network, "Network, XDP/TC and namespaces"},
         {Tier::protocol, "Simulator and Raft"},
         {Tier::model, "TLA+ model"}};
-    const HostFindings findings = collect_findings(outcome, inspect_storage(outcome.directory));
+    const HostFindings findings = collect_findings(outcome);
     const auto area_of = [&](const GateRecord& record) -> std::string_view {
         for (const auto& [tier, title] : areas)
             if (record.tier == to_string(tier)) return title;
@@ -182,6 +177,7 @@ std::string host_section(const RunOutcome& outcome) {
     const HostFacts& host = outcome.facts;
     const RunRecord run = outcome.records.empty() ? RunRecord{} : outcome.records.front().run;
     const std::vector<NamedFact> rows{
+        {"name", outcome.host},
         {"kernel", host.kernel.release + " " + host.kernel.machine},
         {"distribution", host.machine.distribution},
         {"CPUs", grouped(host.machine.cpus) + " × " + host.machine.cpu_model},
@@ -197,23 +193,25 @@ std::string host_section(const RunOutcome& outcome) {
 } // namespace
 
 std::string html_report(const RunOutcome& outcome) {
-    const HostVerdict verdict = host_verdict(outcome);
+    const HostVerdict& verdict = outcome.verdict;
     const Fitness answer = verdict.overall().answer;
     std::string html = element(
         "p", verdict.short_headline(),
         answer == Fitness::yes  ? "verdict good"
         : answer == Fitness::no ? "verdict bad"
                                 : "verdict undecided");
-    html += element("p", "Profile: " + verdict.profile.text(), "note");
-    html += gates_by_area(outcome) + element("h2", "Checks of the host");
+    html += element("p", "Host: " + outcome.host + "; profile: " + verdict.profile.text(), "note");
+    std::string checks = element("h2", "Checks of the host");
     for (const Diagnosis& diagnosis : verdict.diagnoses)
-        html += diagnosis_section(verdict, diagnosis);
-    html += checklist_table(verdict, nullptr);
-    html += element("p", "Reason: " + verdict.overall().reason, "note");
-    const RunOutcome shown = with_standing_measurements(outcome);
-    for (const StorageSummary& summary : summarize_storage(shown))
+        checks += diagnosis_section(verdict, diagnosis);
+    checks += checklist_table(verdict, nullptr);
+    checks += element("p", "Reason: " + verdict.overall().reason, "note");
+    // The checks come worst first, so they lead if any needs attention.
+    html +=
+        answer == Fitness::yes ? gates_by_area(outcome) + checks : checks + gates_by_area(outcome);
+    for (const StorageSummary& summary : summarize_storage(outcome))
         html += storage_section(summary);
-    for (const auto& section : summarize_network(shown).sections())
+    for (const auto& section : summarize_network(outcome).sections())
         html += element("h2", section.title) + table_of(section.lines);
     return markup::page(
         "Gate report: " + outcome.host, gate_report_css, html + host_section(outcome));

@@ -320,9 +320,10 @@ NetworkSummary summarize_network(const RunOutcome& outcome) {
     summary.peers = recorded_peers(*record);
     if (summary.peers.empty()) return summary;
     DiskMeasurement disk;
-    if (const Standing writes = standing_result(outcome, gate_for(GateRole::Kind::latency));
-        writes.record)
-        disk = read_disk_measurement(writes.record->measurements, writes.record->samples);
+    const auto own =
+        std::ranges::find(outcome.records, gate_for(GateRole::Kind::latency), &GateRecord::id);
+    if (const auto writes = own == outcome.records.end() ? outcome.earlier_writes : *own)
+        disk = read_disk_measurement(writes->measurements, writes->samples);
     if (record->verdict != Verdict::pass) {
         summary.no_advice = "peer_network did not pass; no timeout makes up for that";
     } else if (disk.overwrites.latency.count() == 0) {

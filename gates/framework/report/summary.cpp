@@ -8,7 +8,6 @@
 #include <promtact/gates/storage_stack.hpp>
 
 #include "findings_internal.hpp"
-#include "framework/record/unseen_flushes_internal.hpp"
 
 namespace promtact::gates {
 namespace {
@@ -46,32 +45,36 @@ void take_result(const GateRecord& record, StorageSummary& summary) {
 }
 
 // The disk's answer overrides what this run measured, unless only the WAL stands in its way.
-void take_findings(const HostFindings& findings, StorageSummary& summary) {
+void take_findings(const HostFindings& findings, const Assessment& disk, StorageSummary& summary) {
     using Kind = GateRole::Kind;
     const auto overriding = std::ranges::find_if(findings.all, [&](const Finding& one) {
         if (one.role.part != GateRole::Part::disk || one.role.kind == Kind::log) return false;
         return one.worst() >= (summary.suitable == true ? CheckResult::unknown : CheckResult::fail);
     });
-    if (overriding == findings.all.end()) return;
-    const Assessment disk = assess_disk(findings);
-    summary.suitable = disk.answer == Fitness::no ? std::optional(false) : std::nullopt;
+    const bool own = overriding != findings.all.end();
+    const bool excused = summary.suitable == false && disk.answer != Fitness::no;
+    if (!own && !excused &&
+        (disk.answer != Fitness::no || findings.of(Kind::log).worst() == CheckResult::fail))
+        return;
+    summary.suitable = disk.answer == Fitness::yes;
+    if (disk.answer == Fitness::unknown) summary.suitable.reset();
     summary.reason = disk.reason;
-    summary.reason_in_checklist = overriding->role.kind == Kind::snapshot ||
-                                  overriding->source.weaker || overriding->by_the_host ||
+    summary.reason_in_checklist = !own || overriding->role.kind == Kind::snapshot ||
+                                  overriding->by_the_host ||
                                   overriding->reason == summary.speed.both.reason;
-    if (!findings.of(Kind::latency).by_the_host) return;
+    if (disk.answer != Fitness::unknown) return;
     for (DiskFinding* speed :
          {&summary.speed.overwrites, &summary.speed.appends, &summary.speed.both})
         if (speed->suitable == false) speed->suitable.reset();
 }
 
-void take_power_cut(const Standing& pull, StorageSummary& summary) {
+void take_power_cut(const std::optional<GateRecord>& pull, StorageSummary& summary) {
     summary.power_loss = "safety is untested: no plug-pull test has passed for this disk";
-    if (!pull.record) return;
-    const std::string test = "the plug-pull test of " + pull.record->run.started_at.substr(0, 10);
-    summary.power_loss_safe = pull.record->verdict == Verdict::pass;
-    summary.power_loss = *summary.power_loss_safe ? "passed " + test + ": " + pull.record->summary
-                                                  : "FAILED " + test;
+    if (!pull) return;
+    const std::string test = "the plug-pull test of " + pull->run.started_at.substr(0, 10);
+    summary.power_loss_safe = pull->verdict == Verdict::pass;
+    summary.power_loss =
+        *summary.power_loss_safe ? "passed " + test + ": " + pull->summary : "FAILED " + test;
 }
 
 std::string distribution_text(const Histogram& latency) {
@@ -141,20 +144,18 @@ std::vector<NamedFact> StorageSummary::lines() const {
 }
 
 std::vector<StorageSummary> summarize_storage(const RunOutcome& outcome) {
-    const StorageStack stack = inspect_storage(outcome.directory);
+    const StorageStack& stack = outcome.storage;
     std::vector<StorageSummary> all{
         {.target = outcome.directory.string(),
          .filesystem = stack.mount.filesystem,
          .device = stack.device ? device_text(*stack.device) : "none visible",
          .reason = gate_for(GateRole::Kind::latency) + " was not run this time",
          .profile = outcome.profile}};
-    const HostFindings findings = collect_findings(outcome, stack);
-    const Standing& cut = findings.of(GateRole::Kind::power_cut).source;
-    for (GateRecord record : outcome.records) {
-        const GateRole::Kind kind = role_of(record.id).kind;
-        if (cut.record) answer_unseen_flushes(record, *cut.record);
-        if (kind == GateRole::Kind::latency) take_result(record, all.front());
-        if (kind == GateRole::Kind::device_latency &&
+    const HostFindings findings = collect_findings(outcome);
+    if (const auto& writes = findings.of(GateRole::Kind::latency).record)
+        take_result(*writes, all.front());
+    for (const GateRecord& record : outcome.records) {
+        if (role_of(record.id).kind == GateRole::Kind::device_latency &&
             parameter_of(record, "target") == "block device") {
             const std::string name = parameter_of(record, "device");
             all.push_back(
@@ -166,9 +167,13 @@ std::vector<StorageSummary> summarize_storage(const RunOutcome& outcome) {
             take_result(record, all.back());
         }
     }
-    take_findings(findings, all.front());
-    take_power_cut(cut, all.front());
-    all.front().qualification = disk_qualification(findings, outcome);
+    const Assessment& disk = outcome.verdict.disk;
+    take_findings(findings, disk, all.front());
+    const auto& own_cut = findings.of(GateRole::Kind::power_cut).record;
+    take_power_cut(own_cut ? own_cut : outcome.power_cut, all.front());
+    all.front().qualification = {
+        disk.answer == Fitness::yes, disk.reason, outcome.verdict.source,
+        disk.answer == Fitness::unknown};
     return all;
 }
 

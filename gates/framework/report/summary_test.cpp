@@ -24,6 +24,7 @@ RunOutcome device_run(std::uint64_t disk_ns, std::uint64_t wait_ns) {
     RunOutcome outcome;
     outcome.directory = "/";
     outcome.records.push_back(record);
+    outcome.verdict = host_verdict(outcome);
     return outcome;
 }
 

@@ -11,6 +11,7 @@
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/numbers.hpp>
 #include <promtact/gates/campaign.hpp>
+#include <promtact/gates/campaign_files.hpp>
 #include <promtact/gates/disk_fingerprint.hpp>
 #include <promtact/gates/host_verdict.hpp>
 #include <promtact/gates/isolated.hpp>
@@ -375,11 +376,36 @@ Result<void> resume(
     outcome.records = std::move(campaign.records);
     const auto done = [&](const GateEntry* entry) { return has_result(outcome, entry->info->id); };
     if (std::ranges::all_of(plan, done)) return refuse("it is complete");
-    std::erase_if(outcome.earlier, [&](const DiskResult& result) {
-        std::error_code absent;
-        return fs::equivalent(result.campaign, config.continued, absent);
-    });
     return {};
+}
+
+std::optional<GateRecord> record_in(const PastRun* run, GateRole::Kind kind) {
+    if (run == nullptr) return std::nullopt;
+    const auto files = read_campaign_files(run->campaign);
+    const auto campaign = files ? parse_campaign(run->campaign, *files) : files.error();
+    if (!campaign) return std::nullopt;
+    const auto found = std::ranges::find(campaign->records, gate_for(kind), &GateRecord::id);
+    return found == campaign->records.end() ? std::nullopt : std::optional(*found);
+}
+
+// Judges the run, stores that, and sets the verdict to report. The earlier runs are read last, so
+// that one which ended meanwhile comes before this one.
+Result<void> conclude(const RunnerConfig& config, CampaignWriter& writer, RunOutcome& outcome) {
+    std::vector<fs::path> folders = config.results;
+    add_result_folder(folders, config.hosts);
+    std::vector<PastRun> runs = local_runs(folders, outcome.place);
+    std::erase_if(runs, [&](const PastRun& run) {
+        std::error_code absent;
+        return fs::equivalent(run.campaign, config.continued, absent);
+    });
+    outcome.power_cut = record_in(choose_power_cut(runs, outcome.place), GateRole::Kind::power_cut);
+    if (has_result(outcome, gate_for(GateRole::Kind::paths))) {
+        outcome.earlier_writes =
+            record_in(choose(runs, outcome.place, outcome.profile).newest, GateRole::Kind::latency);
+    }
+    PROMTACT_TRY_ASSIGN(
+        outcome.verdict, conclude_run(outcome, std::move(runs), unix_seconds_now(), writer));
+    return config.html_report ? writer.add_report(html_report(outcome)) : Result<void>();
 }
 
 } // namespace
@@ -424,9 +450,8 @@ Result<RunOutcome> run_gates(const RunnerConfig& config, RunnerObserver& observe
     const std::int64_t started = unix_seconds_now();
     const fs::path& target = config.options.directory;
     HostFacts facts = collect_host_facts(config.host, target.empty() ? config.hosts : target);
-    const std::string name = facts.name;
     if (config.host.empty())
-        facts.name = host_name_in(config.hosts, name, local_origin({}).machine);
+        facts.name = host_name_in(config.hosts, std::string(facts.name), local_origin({}).machine);
     RunOutcome outcome;
     outcome.host = facts.name;
     outcome.facts = facts;
@@ -434,14 +459,12 @@ Result<RunOutcome> run_gates(const RunnerConfig& config, RunnerObserver& observe
     std::error_code ignored;
     outcome.directory = fs::weakly_canonical(
         fs::absolute(target.empty() ? config.hosts : target, ignored), ignored);
-    std::vector<fs::path> folders = config.results;
-    add_result_folder(folders, config.hosts);
-    const Subject subject{
-        facts.kernel, facts.storage, local_origin(outcome.directory),
-        disk_fingerprint(facts.storage), outcome.profile};
-    outcome.earlier = local_results(subject, name, folders);
+    outcome.place = local_place(outcome.directory);
+    outcome.storage = inspect_storage(nearest_existing(outcome.directory));
+    outcome.settings = {config.options.duration, config.options.sample, config.options.bulk_io,
+                        config.waived,           config.command,        config.path_command};
     const bool continuing = !config.continued.empty();
-    if (continuing) PROMTACT_TRY(resume(config, plan, subject.origin, outcome));
+    if (continuing) PROMTACT_TRY(resume(config, plan, local_origin(outcome.directory), outcome));
     const fs::path hosts = continuing ? config.continued.parent_path().parent_path() : config.hosts;
     PROMTACT_TRY_ASSIGN(CampaignWriter writer, CampaignWriter::open(hosts, facts.name));
     PROMTACT_TRY(writer.write_host(outcome.facts));
@@ -464,10 +487,7 @@ Result<RunOutcome> run_gates(const RunnerConfig& config, RunnerObserver& observe
         observer.finished(*record);
         outcome.records.push_back(std::move(*record));
     }
-    if (config.html_report) {
-        PROMTACT_TRY(writer.add_verdict(host_verdict(outcome)));
-        PROMTACT_TRY(writer.add_report(html_report(outcome)));
-    }
+    PROMTACT_TRY(conclude(config, writer, outcome));
     if (continuing) {
         PROMTACT_TRY(writer.replace(outcome.campaign));
     } else {

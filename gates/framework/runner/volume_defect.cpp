@@ -69,11 +69,19 @@ Result<void> make_a_file(const std::filesystem::path& directory) {
 } // namespace
 } // namespace volume_defect
 
-std::optional<GateReport> find_volume_defect(const std::filesystem::path& directory) {
+std::optional<GateReport>
+find_volume_defect(const std::filesystem::path& directory, bool any_user) {
     static_cast<void>(reap_stale(directory).has_value()); // another user's leftovers may stay
     const Result<void> made = volume_defect::make_a_file(directory);
     if (made) return std::nullopt;
-    const auto defect = volume_defect::defect_of(made.error().sys_errno, directory);
+    int code = made.error().sys_errno;
+    if (any_user && (code == EACCES || code == EPERM)) {
+        struct statvfs volume {};
+        if (::statvfs(directory.c_str(), &volume) != 0 || (volume.f_flag & ST_RDONLY) == 0)
+            return std::nullopt;
+        code = EROFS;
+    }
+    const auto defect = volume_defect::defect_of(code, directory);
     if (!defect) return std::nullopt;
     GateReport report{
         .reason = "no file can be created: " + defect->value, .remedy = defect->remedy};

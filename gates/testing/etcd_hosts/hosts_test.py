@@ -44,7 +44,9 @@ class Modelled(unittest.TestCase):
         for check in checks:
             self.assertEqual(self.rows.get(f"check_{check}_result"), result, (check, self.rows))
         if result == "fail":
-            self.assertEqual(self.answer["verdict"]["answer"], "no")
+            verdict = self.answer["verdict"]
+            disturbed = "advice" in verdict and verdict["answer"] == "unknown"  # by other tests
+            self.assertTrue(verdict["answer"] == "no" or disturbed, verdict)
 
 
 class Disks(Modelled):
@@ -359,7 +361,7 @@ class Volumes(Modelled):
         self.assertIn(summary, stored["diagnoses"][0]["summary"])
         self.assertIn("file_operations", stored["diagnoses"][0]["checks"])
 
-    def test_read_only_until_it_is_mounted_again(self):
+    def test_read_only_until_a_run_passes(self):
         self.build()
         data = self.machine.data
         run("mount", "-o", "remount,ro", data)
@@ -370,7 +372,10 @@ class Volumes(Modelled):
         self.assertRegex(done.stdout, "(?s)Diagnosis: The volume is read-only.*FAIL +Creating")
         self.assertEqual(done.stdout.count("mount it read-write"), 1)
         run("mount", "-o", "remount,rw", data)
-        self.assertNotIn("create_file", str(self.machine.gates("run", "direct_io")))
+        answer = self.machine.gates("run", "direct_io")
+        stored = (Path(answer["campaign"]) / "summary/verdict.json").read_text()
+        self.assertNotIn("create_file", stored)
+        self.assertRegex(answer["verdict"]["advice"], "repeat .*host_health.*--host-only")
 
     def test_not_writable(self):
         self.build(root=False)

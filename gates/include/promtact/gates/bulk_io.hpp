@@ -38,7 +38,7 @@ inline std::vector<std::uint64_t> snapshot_sizes(const GateOptions& options) {
 inline std::uint64_t bulk_bytes_min(const GateOptions& options) {
     if (is_trial(options)) return 0;
     const bool smaller = options.profile.snapshot_bytes < snapshot_bytes;
-    return std::max(options.bytes_to_clear, smaller ? snapshot_bytes / 16 + 3 * snapshot_bytes : 0);
+    return smaller ? snapshot_bytes / 16 + 3 * snapshot_bytes : 0;
 }
 
 /// No run writes more.

@@ -14,12 +14,14 @@
 #include <promtact/base/result.hpp>
 #include <promtact/base/sha256.hpp>
 #include <promtact/gates/host_facts.hpp>
+#include <promtact/gates/origin.hpp>
 #include <promtact/gates/record.hpp>
 #include <promtact/gates/temp_directory.hpp>
 
 namespace promtact::gates {
 
 struct HostVerdict;
+struct RunSummary;
 
 /// Writes a campaign into a hidden temporary directory that finish() renames into place.
 class CampaignWriter {
@@ -50,6 +52,8 @@ class CampaignWriter {
 
     /// Adds summary/verdict.json, after the last result. Errors: those of writing.
     Result<void> add_verdict(const HostVerdict& verdict);
+    /// Adds summary/run.json. Errors: those of writing.
+    Result<void> add_summary(const RunSummary& summary);
     /// Adds report.html. Errors: those of writing.
     Result<void> add_report(std::string_view html) { return write("report.html", html); }
 
@@ -87,16 +91,23 @@ struct Campaign {
     std::vector<GateRecord> records{};
     std::string stored_verdict{}; // the text of summary/verdict.json, if it has one
     bool has_report = false;      // report.html
+    std::string stored_summary{}; // the text of summary/run.json, if it has one
 };
 
+/// That of its first result.
+Origin origin_of(const Campaign& campaign);
+
 /// Reads and checks everything: names, checksums, schemas, host references, no result too many.
+/// Only report.html may be missing.
 /// Errors: one Error whose context holds one line per problem.
 Result<Campaign> load_campaign(const std::filesystem::path& directory);
 
 /// True for "20261129T204820Z-0123456789ab" and "20261129T204820Z-unknown".
 bool is_campaign_name(std::string_view name);
 
-/// The folder name of a campaign.
+/// When a campaign began, by its folder's name; 0 if that was changed.
+std::int64_t campaign_start_s(const std::filesystem::path& place);
+
 /// Where a campaign lies below the hosts folder: <host>/<campaign>.
 struct CampaignName {
     std::string host{};

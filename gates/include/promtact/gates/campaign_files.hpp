@@ -22,14 +22,19 @@ struct CheckedFile {
     std::string text{};
 };
 
-/// The gates with a result that is listed or present, sorted. Checks nothing.
-std::vector<std::string> gates_in_campaign(const std::filesystem::path& directory);
+/// The files that SHA256SUMS lists, without their text. Errors: format
+Result<std::vector<CheckedFile>> list_campaign_files(const std::filesystem::path& directory);
+/// The text of one of those. Errors: format if it is absent or changed
+Result<std::string>
+read_listed_file(const std::filesystem::path& directory, const CheckedFile& listed);
+/// True for the result of a gate or a benchmark.
+bool is_result(const CheckedFile& file);
 
-/// All files in the order of SHA256SUMS, one of them host.json.
+/// All files but report.html in the order of SHA256SUMS, one of them host.json.
 /// Errors: format, with one line for each file that is absent, changed or not listed
 Result<std::vector<CheckedFile>> read_campaign_files(const std::filesystem::path& directory);
 
-/// Parses host.json, and the results.
+/// Parses host.json and the results, and keeps the stored verdict.
 /// Requires: `files` are from read_campaign_files(). Errors: format
 Result<Campaign>
 parse_campaign(const std::filesystem::path& directory, std::span<const CheckedFile> files);

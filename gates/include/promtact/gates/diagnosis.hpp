@@ -40,7 +40,7 @@ constexpr bool clears_the_disk(Cause cause) noexcept {
            cause == Cause::pause || cause == Cause::memory;
 }
 
-/// One cause. It explains rows and never changes their results.
+/// One cause. It explains rows. Only another program's load changes a result, to undecided.
 struct Diagnosis {
     Cause cause = Cause::unexplained;
     std::string summary{};               // "Syncs queue behind the I/O of dd (pid 812)"

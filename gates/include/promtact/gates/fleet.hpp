@@ -34,13 +34,14 @@ struct FleetHost {
     std::vector<std::filesystem::path> campaigns{}; // newest first
     HostStatus status = HostStatus::missing;
     std::string reason{};
-    /// From the newest result of each gate. Nothing for a damaged or missing host.
+    /// The one that counts. Nothing for a damaged or missing host.
     std::optional<HostVerdict> verdict{};
-    std::filesystem::path report{}; // report.html of the newest campaign, if it has one
+    std::filesystem::path report{}; // report.html of the run that counts, or else of the newest
     std::vector<std::string> outliers{};
     std::size_t paths = 0; // from or to this host
     std::size_t bad_paths = 0;
     MetricValues worst_path{}; // the worst value of each metric over those paths
+    std::string machine{};     // the fingerprint in its newest run; may be empty
 };
 
 /// A path as one host measured it.

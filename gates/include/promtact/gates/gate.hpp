@@ -115,8 +115,6 @@ struct GateOptions {
     CarrierLosses carrier_losses{}; // when the run began
     std::string disk_user{};        // set by the runner: why bulk I/O could do harm; else empty
     bool disk_rests = false;        // despite a disk_user, a load that rises gradually is allowed
-    /// Whole MiB that disk_at_work writes at least, to clear an earlier failure that wrote as much.
-    std::uint64_t bytes_to_clear = 0;
 };
 
 /// Given to a body by the runner.

@@ -2,7 +2,7 @@
 // Copyright the Promtact authors
 //
 // What a result says about the machine it came from. Never a machine id, serial number, address or
-// host name: a host is known by the slug its operator chose. "unknown" is a legal answer; a guess
+// host name: a host is known by the name its operator chose. "unknown" is a legal answer; a guess
 // is not.
 #pragma once
 
@@ -94,8 +94,8 @@ HostFacts collect_host_facts(std::string_view name, const std::filesystem::path&
 /// The storage part alone, for one directory. Errors: none; unknown where it cannot see.
 StorageFacts collect_storage_facts(const std::filesystem::path& directory);
 
-/// A host name: 1..63 of a-z, 0-9 and inner single hyphens. Errors: invalid_argument, saying what
-/// is allowed.
+/// A host name: 1..253 letters and digits, with dots, hyphens and underscores inside.
+/// Errors: invalid_argument, saying what is allowed.
 Result<void> check_host_name(std::string_view name);
 /// A slug for hosts whose operator chose none, from virtualisation and processor:
 /// "vm-amd-epyc-2cpu".

@@ -7,6 +7,7 @@
 
 #include <array>
 #include <cstdint>
+#include <filesystem>
 #include <functional>
 #include <map>
 #include <span>
@@ -18,9 +19,12 @@
 #include <promtact/base/result.hpp>
 #include <promtact/gates/check.hpp>
 #include <promtact/gates/diagnosis.hpp>
-#include <promtact/gates/runner.hpp>
+#include <promtact/gates/host_facts.hpp>
+#include <promtact/gates/profile.hpp>
 
 namespace promtact::gates {
+
+struct RunOutcome;
 
 /// Whether something is fit for a replicated log, from best to worst. `unknown`: the test ran, or
 /// is required, and gave no answer.
@@ -89,6 +93,9 @@ struct FailedGate {
 /// The row of the JSON that counts the plain gates that passed. People are shown each gate instead.
 inline constexpr const char* other_gates_row = "other_gates";
 
+/// A result that is dated further ahead comes from a wrong clock.
+inline constexpr std::int64_t clock_lead_max_s = std::int64_t{60} * 60;
+
 /// What one run says about its host.
 struct HostVerdict {
     std::string kernel{};
@@ -108,9 +115,18 @@ struct HostVerdict {
     /// A size of snapshot that the disk can take, if the profile's is not known to be one; else 0.
     std::uint64_t safe_snapshot_bytes = 0;
     bool qualified_for_safe_size = false; // only larger snapshots leave the host undecided
+    std::vector<std::string> waived{};    // the checks that the operator waived; they are warnings
+    std::string advice{};                 // the next step, if the rows do not give it
+    /// These two are set by readers and are not stored: the campaign that the answer for the disk
+    /// comes from, and when the newest run began in which a path passed.
+    std::filesystem::path source{};
+    std::int64_t network_measured_s = 0;
 
     /// Inserts a row in its place, and notes it if it is a warning.
     void add(Check check);
+    /// Puts a row that was read just now in place of the stored one. A failure fails the host,
+    /// unless the run waived that check.
+    void add_reading(Check check);
     /// Adds a row and a clause about the age of the disk's measurement, unless it is under a day.
     void add_age(std::int64_t now_s);
 
@@ -127,13 +143,15 @@ struct HostVerdict {
     [[nodiscard]] const Diagnosis* diagnosis_of(const Check& check) const;
     /// "not run: ..." if disk_at_work or host_health was absent or skipped; otherwise empty.
     [[nodiscard]] std::string not_run_text() const;
+    /// "waived: open_files"; empty if no check was.
+    [[nodiscard]] std::string waived_text() const;
     friend bool operator==(const HostVerdict&, const HostVerdict&) = default;
 };
 
-/// For a run on this host: also inspects the mount of its directory.
+/// The verdict of judge_run().
 HostVerdict host_verdict(const RunOutcome& outcome);
-/// From the results alone, on any host. Without `now_s`, it is the time of the newest result.
-HostVerdict recorded_host_verdict(const RunOutcome& outcome, std::int64_t now_s = 0);
+/// False for the checks that show lost or damaged data, or that no server can do without.
+bool can_be_waived(std::string_view check);
 
 /// As HostVerdict::device gives it.
 std::string disk_name(const StorageFacts& storage);
@@ -143,8 +161,8 @@ Assessment assess_paths(std::span<const PathVerdict> paths);
 
 /// Adds the fields "answer" and "reason" to the open object.
 void write_assessment(JsonWriter& json, const Assessment& assessment);
-/// Adds the object "profile", any "safe_snapshot_bytes", and the arrays "diagnoses", "warnings" and
-/// "checks".
+/// Adds the object "profile", any "safe_snapshot_bytes", "waived" and "advice", and the arrays
+/// "diagnoses", "warnings" and "checks".
 void write_checks(JsonWriter& json, const HostVerdict& verdict);
 /// Adds the object "metrics".
 void write_metrics(JsonWriter& json, const MetricValues& metrics);
@@ -155,7 +173,7 @@ inline constexpr std::string_view host_verdict_file = "summary/verdict.json";
 /// The content of that file.
 struct StoredVerdict {
     HostVerdict verdict{};
-    /// Of the lines of SHA256SUMS before the file's own, so that a change to a result shows.
+    /// Of the lines of SHA256SUMS before the file's own.
     std::string results_sha256{};
     friend bool operator==(const StoredVerdict&, const StoredVerdict&) = default;
 };

@@ -36,7 +36,11 @@ Origin origin_of(const GateRecord& record);
 
 /// The parameter in which the result of a timed gate has GateOptions::duration.
 inline constexpr std::string_view duration_parameter = "requested_duration_ns";
+/// The parameter in which a result of durable writes names a block that read back differently.
+inline constexpr const char* damaged_block_parameter = "damaged_block";
 /// As parameter_text(); empty if the record has no such parameter.
 std::string parameter_of(const GateRecord& record, std::string_view name);
+/// 0 if the record has no such parameter, or if it is no number.
+std::uint64_t number_of(const GateRecord& record, std::string_view name);
 
 } // namespace promtact::gates

@@ -5,32 +5,17 @@
 // that a service can refuse a host without linking a single gate.
 #pragma once
 
-#include <cstdint>
 #include <filesystem>
-#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
 #include <vector>
 
-#include <promtact/gates/host_facts.hpp>
-#include <promtact/gates/record.hpp>
+#include <promtact/gates/profile.hpp>
 
 namespace promtact::gates {
 
-struct QualificationQuestion {
-    std::string gate{};           // "direct_wal"
-    std::uint64_t revision = 1;   // results of an older revision do not count
-    std::string kernel{};         // release of the running kernel
-    std::string kernel_version{}; // build of the running kernel; empty: any
-    std::string device{};         // whole disk below the data directory; empty: the gate needs none
-    std::string filesystem{};     // fingerprint of the one with the data; empty: any
-};
-
-/// The question as this process would ask it. directory: where the data will be; empty for gates
-/// that touch no disk.
-QualificationQuestion qualification_question(
-    std::string_view gate, std::uint64_t revision, const std::filesystem::path& directory);
+struct HostVerdict;
 
 struct Qualification {
     bool qualified = false;
@@ -40,31 +25,11 @@ struct Qualification {
     bool undecided = false;           // it is not qualified only for lack of a conclusive result
 };
 
-/// Decided by the newest intact result of this machine that fits kernel, device and revision.
-/// folders: as result_folders() gives them. Broken campaigns never qualify.
-Qualification
-qualify(const QualificationQuestion& question, std::span<const std::filesystem::path> folders);
+/// The overall answer of a verdict.
+Qualification qualification_of(const HostVerdict& verdict);
 
-/// The newest result of one gate for a disk.
-struct DiskResult {
-    std::string gate{};
-    std::optional<GateRecord> record{};
-    std::filesystem::path campaign{};
-    std::string why_none{}; // without a record: what was found instead
-    bool cleared = false;   // a failure that a later run has cleared; it is only worth a warning
-};
-
-/// The recorded results that decide whether a disk is qualified: direct_wal and durable_write_file
-/// for this kernel, and the newest plug_pull that passed or failed, under any kernel. A disk is
-/// recognised by its serial number and filesystem; the first two also need the same size and
-/// write cache mode. Only this machine's results count, and a shorter run clears no failure.
-std::vector<DiskResult> find_disk_results(
-    const KernelFacts& kernel, const StorageFacts& storage,
-    std::span<const std::filesystem::path> folders);
-
-/// Is this host qualified for a consensus log below `directory`? The verdict of a run of the
-/// gates, applied to recorded results and the present mount. The directory need not
-/// exist yet.
+/// Is this host qualified for a consensus log below `directory`? The stored verdict that counts,
+/// and the present mount. The directory need not exist yet. folders: from result_folders()
 Qualification qualify_storage(
     const std::filesystem::path& directory, std::span<const std::filesystem::path> folders);
 /// The same for another profile than the default.

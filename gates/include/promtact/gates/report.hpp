@@ -40,6 +40,7 @@ struct StorageSummary {
 };
 
 /// One for the directory, and one more if the run tested a named block device.
+/// Requires: RunOutcome::verdict is set, here and for html_report()
 std::vector<StorageSummary> summarize_storage(const RunOutcome& outcome);
 
 /// "qualified: ...", "NOT qualified: ..." or "undecided: ...", for the tested directory.
@@ -49,6 +50,9 @@ std::string host_answer(const Qualification& qualification);
 std::string remedy_beyond(const Diagnosis* diagnosis, std::string remedy);
 /// True if the checklist says what to do about this result, perhaps with a better remedy.
 bool remedy_is_in_checklist(const GateRecord& record);
+
+/// False for a result whose failure or error need not show in the host's verdict.
+bool decides_the_verdict(const GateRecord& record);
 
 /// One page without scripts or external resources.
 std::string html_report(const RunOutcome& outcome);

@@ -19,6 +19,8 @@
 #include <promtact/gates/host_facts.hpp>
 #include <promtact/gates/qualification.hpp>
 #include <promtact/gates/record.hpp>
+#include <promtact/gates/run_summary.hpp>
+#include <promtact/gates/storage_stack.hpp>
 
 namespace promtact::gates {
 
@@ -54,6 +56,19 @@ struct RunnerConfig {
     std::vector<std::filesystem::path> results{}; // searched for earlier results, besides `hosts`
     /// A campaign of the same command, commit, kernel and disk. The run adds the gates it lacks.
     std::filesystem::path continued{};
+    std::vector<std::string> waived{}; // ids of checks
+    std::string command{};             // RunSummary::command
+    std::string path_command{};        // RunSummary::path_command
+};
+
+/// What the operator chose, as far as the verdict depends on it.
+struct RunSettings {
+    std::chrono::nanoseconds duration{};
+    GateClass gate_class = GateClass::quick;
+    BulkIo bulk_io = BulkIo::automatic;
+    std::vector<std::string> waived{};
+    std::string command{};
+    std::string path_command{};
 };
 
 struct RunOutcome {
@@ -63,8 +78,17 @@ struct RunOutcome {
     int stopped_by = 0;                // signal that ended the run early; then nothing was written
     HostFacts facts{};
     std::filesystem::path directory{}; // that the storage gates tested
-    std::vector<DiskResult> earlier{}; // for the same disk; `records` take precedence
     Profile profile{};
+    Place place{};
+    StorageStack storage{}; // below `directory`
+    RunSettings settings{};
+    /// The plug-pull test that counts. A pass answers this run's check of flushes that nothing
+    /// counts.
+    std::optional<GateRecord> power_cut{};
+    /// For a run without durable_write_file, that of the verdict that counts. Timeouts are advised
+    /// from it.
+    std::optional<GateRecord> earlier_writes{};
+    HostVerdict verdict{}; // to report: the run's own, and any failure that it did not replace
 };
 
 /// The gates to run, in order. Errors: invalid_argument for a name the catalog lacks (lists those
@@ -79,7 +103,9 @@ Result<RunOutcome> run_gates(const RunnerConfig& config, RunnerObserver& observe
 
 /// A failed report, with its row and diagnosis, if no file can be made in an existing directory.
 /// run_gates() records it as the result `writable_volume`.
-std::optional<GateReport> find_volume_defect(const std::filesystem::path& directory);
+/// any_user: a permission that this user lacks is no defect.
+std::optional<GateReport>
+find_volume_defect(const std::filesystem::path& directory, bool any_user = false);
 
 /// What a gate needs and this host or process lacks.
 struct MissingNeed {

@@ -1,0 +1,96 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// The verdict for a directory of this machine, as it is now.
+#include <algorithm>
+
+#include <promtact/base/clock.hpp>
+#include <promtact/base/durations.hpp>
+#include <promtact/base/shell_word.hpp>
+#include <promtact/gates/qualification.hpp>
+#include <promtact/gates/standing.hpp>
+
+#include "framework/host/host_text_internal.hpp"
+#include "framework/report/findings_internal.hpp"
+
+namespace promtact::gates {
+namespace present {
+namespace {
+
+namespace fs = std::filesystem;
+
+// The command must write to a folder that the same reader searches.
+std::string how_to_qualify(
+    const Profile& profile, const fs::path& directory, std::span<const fs::path> folders) {
+    std::string text =
+        "run promtact gates --host-only --directory " + shell_word(directory.string());
+    std::error_code ignored;
+    if (!folders.empty() && folders.front() != result_folders("").front())
+        text += " --out " + shell_word(fs::absolute(folders.front(), ignored).string());
+    return text + profile.flags();
+}
+
+std::vector<std::string>
+other_profiles(std::span<const PastRun> runs, const Place& place, const Profile& asked) {
+    std::vector<Profile> seen{asked};
+    std::vector<std::string> lines;
+    for (auto run = runs.rbegin(); run != runs.rend(); ++run) {
+        if (!same_volume(run->place, place) || std::ranges::count(seen, run->profile) > 0) continue;
+        seen.push_back(run->profile);
+        const Choice choice = choose(runs, place, run->profile);
+        if (choice.failures.empty() && choice.pass == nullptr) continue;
+        lines.push_back(
+            answer_text(choice.failures.empty() ? Fitness::yes : Fitness::no) + " for " +
+            run->profile.text());
+    }
+    return lines;
+}
+
+} // namespace
+} // namespace present
+
+HostVerdict present_verdict(
+    const Profile& profile, const std::filesystem::path& directory,
+    std::span<const std::filesystem::path> folders, std::vector<std::string>* others) {
+    const std::filesystem::path existing = nearest_existing(directory);
+    const Profile asked = with_layout(profile, existing);
+    const Place place = local_place(existing);
+    const std::vector<PastRun> runs = local_runs(folders, place);
+    if (others != nullptr) *others = present::other_profiles(runs, place, asked);
+    Profile stored = asked; // a run does not store the path
+    stored.snapshot_directory.clear();
+    HostVerdict verdict = standing_verdict(runs, place, stored);
+    verdict.profile = asked;
+    verdict.add_age(unix_seconds_now());
+    if (const auto row = mount_check(inspect_storage(existing))) {
+        verdict.add_reading(*row);
+        verdict.disk = {Fitness::no, row->detail};
+    }
+    if (verdict.qualified_for_safe_size) {
+        verdict.advice = "if the snapshots are no larger, give --snapshot-size " +
+                         format_size(Bytes{verdict.safe_snapshot_bytes});
+    } else if (verdict.overall().answer == Fitness::unknown && verdict.advice.empty()) {
+        verdict.advice = present::how_to_qualify(asked, existing, folders);
+    }
+    return verdict;
+}
+
+Qualification qualify_storage(
+    const std::filesystem::path& directory, std::span<const std::filesystem::path> folders) {
+    return qualify_storage_for({}, directory, folders);
+}
+
+Qualification qualify_storage_for(
+    const Profile& profile, const std::filesystem::path& directory,
+    std::span<const std::filesystem::path> folders) {
+    return qualification_of(present_verdict(profile, directory, folders));
+}
+
+Qualification qualification_of(const HostVerdict& verdict) {
+    Assessment overall = verdict.overall();
+    return {
+        overall.answer == Fitness::yes, std::move(overall.reason), verdict.source,
+        overall.answer == Fitness::unknown};
+}
+
+} // namespace promtact::gates
