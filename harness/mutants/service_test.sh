@@ -13,8 +13,12 @@ trap 'rm -rf "$work"' EXIT
 cd "$work" || exit 2
 status=0
 for id in $ids; do
-    case $id in R*) scenario=rewind ;; *) scenario=swarm ;; esac
-    "$program" sweep -c "$root/examples/scenarios/service-$scenario.json" --protocol "$id" \
+    case $id in
+        R*) scenario=examples/scenarios/service-rewind.json ;;
+        U*) scenario=raft/service/testdata/upgrades.json ;;
+        *) scenario=examples/scenarios/service-swarm.json ;;
+    esac
+    "$program" sweep -c "$root/$scenario" --protocol "$id" \
         --strategy swarm --faults 3 --seeds 3000 --shrink-runs 0 >report 2>&1
     if grep -E '^verdict +(fail|stuck)' report >verdict; then
         echo "$id killed: $(cat verdict)"

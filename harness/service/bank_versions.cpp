@@ -66,5 +66,6 @@ int main(int argc, char** argv) {
         service::machine_type<Limited>("bank", version == "strict" ? 10 : 0);
     if (version == "counting") type = service::machine_type<Counting>("bank");
     if (version == "reworded") type = service::machine_type<Reworded>("bank");
+    type.build = version;
     return service::server_main(argc, argv, type);
 }

@@ -22,11 +22,13 @@ import time
 import unittest
 
 PROMTACT, BANK, VERSIONS = sys.argv[1:4]
-RELEASED = pathlib.Path(__file__).parents[2] / "raft/service/testdata/43cff496-bank.tar.gz"
+TESTDATA = pathlib.Path(__file__).parents[2] / "raft/service/testdata"
 IDS = (1, 2, 3)
 
 
 class Cluster(unittest.TestCase):
+    commit = "43cff496"
+
     def setUp(self):
         directory = tempfile.TemporaryDirectory(prefix="promtact-upgrade-")
         self.addCleanup(directory.cleanup)
@@ -34,8 +36,8 @@ class Cluster(unittest.TestCase):
         self.file = self.top / "cluster.json"
         # With smaller segments, a snapshot could replace the entries that a step needs.
         self.file.write_text(json.dumps(dict(
-            name="released", clusterId="43cff496000000000000000000000002", segmentBytes=4 << 20,
-            tickInterval="20ms", electionTicks=15,
+            name="released", clusterId=self.commit + "000000000000000000000002",
+            segmentBytes=4 << 20, tickInterval="20ms", electionTicks=15,
             nodes=[dict(id=i, peer=self.address(), client=self.address(), dataDir=str(i))
                    for i in IDS])))
         self.addCleanup(lambda: self.stop(list(self.servers), signal.SIGKILL))
@@ -153,7 +155,8 @@ class Upgrades(Cluster):
 
         self.assertRegex(self.transfer(0, 1, 50), "receipt")
         self.check()
-        for members in ([3], IDS):
+        # After a clean stop, no command is executed again.
+        for members in ([3], IDS) if how == signal.SIGKILL else ():
             self.stop(members, how)
             self.expect_refusal(members, "strict")
             self.start(members, "counting")
@@ -198,19 +201,21 @@ class Upgrades(Cluster):
 class Released(Cluster):
     """Data of 0.8.0; see wal/testdata/README.md."""
 
+    digest = "c190ecce93d4a78e5ef09baf2a4faaac"
+
     def setUp(self):
         super().setUp()
-        with tarfile.open(RELEASED) as archive:
+        with tarfile.open(TESTDATA / f"{self.commit}-bank.tar.gz") as archive:
             archive.extractall(self.top)
 
     def test_the_directories_open_and_are_protected_from_then_on(self):
         self.start(IDS)
         self.wait_until_ready()
-        self.assertEqual({node["digest"] for node in self.nodes()},
-                         {"c190ecce93d4a78e5ef09baf2a4faaac"})
+        self.assertEqual({node["digest"] for node in self.nodes()}, {self.digest})
         self.assertEqual(self.ctl("query", "balances"), "70,110,120")
         self.stop(IDS, signal.SIGTERM)
-        self.expect_refusal(IDS, "strict")
+        self.start(IDS, "strict")
+        self.assertEqual(self.ctl("query", "balances"), "70,110,120")
 
     def test_both_kinds_of_backup_restore(self):
         for file, balances in (("backup", "70,130,100"), ("offline", "70,110,120")):
@@ -220,6 +225,15 @@ class Released(Cluster):
                             "--restore", self.top / file], check=True)
             self.file = cluster[1] / "cluster.json"
             self.assertEqual(self.ctl("query", "balances"), balances)
+
+
+class ReleasedWithReplies(Released):
+    """Data of 0.9.0."""
+
+    commit, digest = "01f4f680", "87c8c2307c9a4dc37dfd1c294fd0e63d"
+
+    def test_its_recorded_replies_count(self):
+        self.expect_refusal(IDS, "strict")
 
 
 if __name__ == "__main__":

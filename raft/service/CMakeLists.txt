@@ -24,6 +24,7 @@ promtact_library(raft_service UNIT raft/service SOURCES
   disk/plain_files.cpp disk/store_files.cpp disk/witness_file.cpp replica/rollback.cpp replica/witness.cpp
   disk/copy_on_write.cpp disk/location_file.cpp disk/lineage.cpp replica/fork_watch.cpp net/embedded_server.cpp
   disk/reply_file.cpp replica/replies.cpp replica/reply_watch.cpp
+  disk/program_file.cpp replica/application_report.cpp replica/program_watch.cpp replica/state_check.cpp
   machine/application_machine.cpp machine/hosted_machine.cpp machine/key_value_machine.cpp machine/worker.cpp
   DEPENDS promtact::raft_wire
   PRIVATE promtact::raft_kv promtact::raft_store promtact::wal_tools ${ring} Threads::Threads)
@@ -38,7 +39,7 @@ promtact_library(service_sim UNIT raft/service/sim SOURCES
   sim/accidents.cpp sim/admin.cpp sim/audit.cpp sim/ballast.cpp sim/caller.cpp sim/conduct.cpp sim/drive.cpp
   sim/machine.cpp sim/nemesis.cpp sim/probes.cpp sim/process.cpp sim/protocol.cpp sim/sim_host.cpp sim/users.cpp
   sim/copies.cpp sim/durability.cpp sim/rollback.cpp sim/tampering.cpp sim/version1.cpp
-  sim/archive.cpp sim/rewind.cpp sim/machine_clients.cpp sim/machine_oracle.cpp
+  sim/archive.cpp sim/upgrades.cpp sim/rewind.cpp sim/machine_clients.cpp sim/machine_oracle.cpp
   DEPENDS promtact::sim_main promtact::raft_service PRIVATE promtact::client promtact::raft_kv promtact::raft_store)
 # The simulator with a copy of disk/ and replica/ that counts its lines, for tools/run_coverage.sh.
 if(PROJECT_IS_TOP_LEVEL AND TARGET promtact_service_sim)
@@ -53,6 +54,7 @@ if(PROJECT_IS_TOP_LEVEL AND TARGET promtact_service_sim)
 endif()
 promtact_fuzz(raft disk/lineage_fuzz.cpp DEPENDS promtact::raft_service)
 promtact_fuzz(raft disk/reply_file_fuzz.cpp DEPENDS promtact::raft_service)
+promtact_fuzz(raft replica/application_report_fuzz.cpp DEPENDS promtact::raft_service)
 promtact_fuzz(raft machine/application_snapshot_fuzz.cpp
   DEPENDS promtact::raft_service promtact::raft_store promtact::raft_kv)
 promtact_test(service_sim FILES sim/machine_protocol_test.cpp sim/service_sim_test.cpp
@@ -62,7 +64,7 @@ promtact_test(raft_service WAITS TIMEOUT 180 FILES
   tests/client_ring_test.cpp tests/network_test.cpp tests/tls_test.cpp tests/rollback_test.cpp
   tests/bad_input_test.cpp tests/peers_test.cpp tests/requests_test.cpp tests/storage_test.cpp
   tests/recovery_test.cpp tests/lost_files_test.cpp tests/clones_test.cpp tests/snapshot_errors_test.cpp
-  tests/copies_test.cpp tests/state_machine_test.cpp tests/replies_test.cpp
+  tests/copies_test.cpp tests/state_machine_test.cpp tests/upgrades_test.cpp
   DEPENDS promtact::raft_service promtact::client promtact::raft_store)
 promtact_test(raft_service KIND kernel TIMEOUT 180 FILES tests/names_kernel_test.cpp
   DEPENDS promtact::raft_service promtact::client)

@@ -12,6 +12,7 @@
 
 #include "disk/backup_file.hpp"
 #include "disk/data_directory.hpp"
+#include "disk/program_file.hpp"
 #include "disk/rebuild.hpp"
 
 namespace promtact::service {
@@ -112,8 +113,8 @@ Result<void> copy_for_recovery(const std::string& data_dir, const std::string& c
         fs::permissions(copy / name, fs::perms::owner_write, fs::perm_options::add, ignored);
         return {};
     };
-    PROMTACT_TRY(copy_file("member.json"));
-    PROMTACT_TRY(copy_file("lost-log.json"));
+    for (const char* name : {"member.json", "lost-log.json", "program.json"})
+        PROMTACT_TRY(copy_file(name));
     PROMTACT_TRY_ASSIGN(const auto names, host.list(data_dir));
     for (const std::string& name : names) {
         if (name != "snapshots" && name != "wal" && !name.starts_with("wal.")) continue;
@@ -209,6 +210,8 @@ recover_and_back_up(const std::string& data_dir, const std::string& file, Host& 
                        "them back into snapshots/ and try again"};
     }
     if (term == 0) return Error{Errc::not_found, 0, data_dir + " holds no log entries yet"};
+    if (!state.machine->knows_digest())
+        state.build = read_program_record(host, data_dir).value_or(ProgramRecord{}).build;
     auto info = publish_backup(host, file, [&](const Append& append) -> Result<void> {
         BackupEncoder encoder(directory.identity().cluster, state.machine->applied(), term);
         PROMTACT_TRY(state.write_snapshot(

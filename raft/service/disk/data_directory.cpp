@@ -10,6 +10,7 @@
 #include <promtact/base/text.hpp>
 
 #include "disk/backup_file.hpp"
+#include "disk/program_file.hpp"
 #include "disk/reply_file.hpp"
 #include "disk/session_ids.hpp"
 #include "disk/witness_file.hpp"
@@ -190,6 +191,8 @@ Result<void> DataDirectory::initialise(const ServerOptions& options) {
         if (const std::string_view type = backup.state.machine->type();
             type != options.machine.name)
             return other_machine("the backup in " + path_, type, options.machine.name);
+        if (const std::uint64_t build = std::exchange(backup.state.build, 0); build != 0)
+            PROMTACT_TRY(write_program_record(*host_, path_, {.build = build}));
         PROMTACT_TRY(seed(*disk, backup, founders));
         origin += backup.info.sha256;
     }

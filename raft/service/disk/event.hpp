@@ -17,6 +17,7 @@ enum class Event : std::uint8_t {
     snapshot_rejected,
     snapshot_abandoned,
     snapshot_stored, // written or installed
+    state_replaced,  // by a peer's, because it differed
 };
 
 } // namespace promtact::service

@@ -2,6 +2,7 @@
 // Copyright the Promtact authors
 #include "disk/host.hpp"
 
+#include <algorithm>
 #include <cerrno>
 #include <condition_variable>
 #include <cstdio>
@@ -29,6 +30,7 @@
 #include <promtact/base/log.hpp>
 #include <promtact/base/numbers.hpp>
 #include <promtact/base/read_file.hpp>
+#include <promtact/base/trace_hash.hpp>
 #ifdef PROMTACT_SERVICE_URING
 #include <promtact/uring/fua.hpp>
 #include <promtact/uring/uring_storage.hpp>
@@ -128,6 +130,17 @@ Result<std::unique_ptr<Storage>> open_ring(
 #endif
 }
 
+std::uint64_t hash_of(const InputFile& file) {
+    TraceHash hash;
+    std::vector<std::byte> piece;
+    for (std::uint64_t at = 0; at < file.size; at += piece.size()) {
+        piece.resize(std::min<std::uint64_t>(file.size - at, 1U << 20));
+        if (!file.read(at, piece)) break;
+        hash.add(piece);
+    }
+    return hash.value().low;
+}
+
 class SystemHost final : public Host {
   public:
     [[nodiscard]] std::chrono::nanoseconds now() const override { return MonotonicClock().now(); }
@@ -153,6 +166,10 @@ class SystemHost final : public Host {
         return {
             std::chrono::microseconds(std::clock()),
             pages * static_cast<std::uint64_t>(::getpagesize())};
+    }
+    [[nodiscard]] std::uint64_t executable_hash() const override {
+        static const std::uint64_t hash = hash_of(open_file("/proc/self/exe").value_or({}));
+        return hash;
     }
     void trim_heap() override {
         // Under another allocator, the first call initialises glibc's, which is not thread-safe.
@@ -232,10 +249,6 @@ class SystemHost final : public Host {
     PendingWrite
     overwrite(const std::string& path, std::uint64_t offset, std::string bytes) override {
         return overwrite_on_thread(path, offset, std::move(bytes));
-    }
-    Result<void>
-    write_unsynced(const std::string& path, std::uint64_t offset, std::string_view bytes) override {
-        return write_in_place(path, offset, bytes, false);
     }
     [[nodiscard]] bool is_linked(const std::string& path) const override {
         struct stat facts {};

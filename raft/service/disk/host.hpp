@@ -89,6 +89,8 @@ class Host {
         return 0;
     }
     [[nodiscard]] virtual ProcessUsage usage() const { return {}; }
+    /// Of the running program's file.
+    [[nodiscard]] virtual std::uint64_t executable_hash() const { return 0; }
     /// Returns freed memory to the system.
     virtual void trim_heap() {}
     virtual void note(Event /*event*/) {}
@@ -121,9 +123,6 @@ class Host {
     /// Writes in place and syncs, without blocking the caller. Creates a missing file.
     virtual PendingWrite
     overwrite(const std::string& path, std::uint64_t offset, std::string bytes) = 0;
-    /// Writes in place, which outlasts the process but not a power cut. Creates a missing file.
-    virtual Result<void>
-    write_unsynced(const std::string& path, std::uint64_t offset, std::string_view bytes) = 0;
     /// Whether it is a symbolic link, or a file with a second hard link.
     [[nodiscard]] virtual bool is_linked(const std::string& path) const = 0;
     /// Atomically gives the name `to`, which may be `from`, to a new copy. Durable: yes

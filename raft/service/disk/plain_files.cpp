@@ -46,10 +46,7 @@ Result<void> copy_to_new_file(const std::string& from, const std::string& to) {
     return {};
 }
 
-} // namespace
-
-Result<void>
-write_in_place(const std::string& path, std::uint64_t offset, std::string_view bytes, bool sync) {
+Result<void> write_in_place(const std::string& path, std::uint64_t offset, std::string_view bytes) {
     // Writing through a link would change a backup.
     if (system_host().is_linked(path)) PROMTACT_TRY(copy_file_atomic(path, path));
     const UniqueFd file(
@@ -59,16 +56,16 @@ write_in_place(const std::string& path, std::uint64_t offset, std::string_view b
     if (::lseek(file.get(), static_cast<off_t>(offset), SEEK_SET) < 0)
         return Error::from_errno(errno, "seek in " + path);
     PROMTACT_TRY(write_all(file.get(), bytes_of(bytes), path));
-    if (!sync) return {};
     if (::fdatasync(file.get()) != 0) return Error::from_errno(errno, "fdatasync " + path);
     return created ? sync_directory(std::filesystem::path(path).parent_path()) : Result<void>();
 }
 
+} // namespace
+
 PendingWrite overwrite_on_thread(const std::string& path, std::uint64_t offset, std::string bytes) {
     std::shared_future<Result<void>> write;
     try {
-        write =
-            std::async(std::launch::async, write_in_place, path, offset, std::move(bytes), true);
+        write = std::async(std::launch::async, write_in_place, path, offset, std::move(bytes));
     } catch (const std::system_error& error) {
         const Result<void> failed = Error::from_errno(error.code().value(), "start a thread");
         return [failed](bool /*wait*/) { return std::optional(failed); };

@@ -12,9 +12,6 @@
 
 namespace promtact::service {
 
-/// Creates a missing file, and first replaces a linked one by a copy.
-Result<void>
-write_in_place(const std::string& path, std::uint64_t offset, std::string_view bytes, bool sync);
 /// Host::overwrite(), on a thread of its own.
 PendingWrite overwrite_on_thread(const std::string& path, std::uint64_t offset, std::string bytes);
 /// Host::copy_file(). The copy has the original's mode, and its owner if we may set that.

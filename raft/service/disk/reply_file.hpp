@@ -29,7 +29,7 @@ struct ReplyMark {
 };
 
 struct ReplyHead {
-    ReplyMark confirmed{};   // a quorum had this digest
+    ReplyMark confirmed{};   // only release 0.9.0 writes it
     raft::Index doubted = 0; // a peer's digest differed here
     friend bool operator==(const ReplyHead&, const ReplyHead&) = default;
 };

@@ -13,6 +13,7 @@ constexpr std::uint8_t version1_tag = 0x80; // kv commands start with a small ve
 /// These are stored as the addresses of impossible members, which earlier releases carry along.
 constexpr std::uint64_t forgotten_writes_id = 0;
 constexpr std::uint64_t lineage_id = ~std::uint64_t{0};
+constexpr std::uint64_t build_id = lineage_id - 1;
 constexpr std::uint32_t key_value_version = 1;
 constexpr std::uint32_t application_version = 2; // the head names the type
 constexpr std::size_t head_fixed_bytes = 8;      // version, size of the head
@@ -121,10 +122,11 @@ void State::begin_snapshot(Worker& worker) {
     const bool named = machine->type() != key_value_type;
     if (named) out(machine->type());
     const bool forgot = !forgotten_.bits().empty();
-    out(static_cast<std::uint32_t>(addresses.size() + (forgot ? 2 : 1)));
+    out(static_cast<std::uint32_t>(addresses.size() + (forgot ? 2 : 1) + (build != 0 ? 1 : 0)));
     if (forgot) out(forgotten_writes_id, forgotten_.bits(), std::string_view());
     for (const auto& [id, member] : addresses)
         out(id, member.peer, member.client);
+    if (build != 0) out(build_id, std::to_string(build), std::string_view());
     out(lineage_id, encode_lineage(lineage), std::string_view());
     out(static_cast<std::uint32_t>(last_writes_.size()));
     for (const auto& [client, last] : last_writes_)
@@ -211,6 +213,8 @@ Result<State> StateLoader::finish() && {
     if (const auto terms = state.addresses.extract(lineage_id)) {
         PROMTACT_TRY_ASSIGN(state.lineage, decode_lineage(terms.mapped().peer));
     }
+    if (const auto build = state.addresses.extract(build_id))
+        state.build = parse_u64(build.mapped().peer).value_or(0);
     for (const State::LastWrite& write : writes)
         state.remember(write);
     return state;

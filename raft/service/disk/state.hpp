@@ -42,6 +42,8 @@ class State {
     std::unique_ptr<HostedMachine> machine = key_value_machine();
     AddressBook addresses{};
     Lineage lineage{};
+    /// Only in the backup of a stopped member: the build that its deferred commands are meant for.
+    std::uint64_t build = 0;
 
     /// Errors: format, corrupt (an entry that this program cannot apply; the member must stop)
     Result<kv::Answer> apply(const raft::Entry& entry);

@@ -35,13 +35,15 @@ struct ImageHeader {
     }
 };
 
-/// One call of snapshot(). The worker owns all fields until it sets `phase` to done.
-struct Capturing {
-    std::atomic<HostedMachine::Capture> phase = HostedMachine::Capture::reading_state;
-    std::unique_ptr<StateMachine> copy{};
-    std::string image{};
-    std::optional<std::string> exception{};
-};
+std::uint64_t fingerprint_of(std::string_view image) {
+    std::array<std::uint64_t, 256> counts{};
+    for (const char byte : image)
+        ++counts[static_cast<unsigned char>(byte)];
+    TraceHash hash;
+    for (const std::uint64_t count : counts)
+        hash.add<1>({{count}});
+    return hash.value().low;
+}
 
 /// Moves bytes from the front of `from` to the front of `to`, and advances both.
 void transfer_bytes(std::span<const std::byte>& from, std::span<std::byte>& to) {
@@ -77,10 +79,18 @@ class ApplicationMachine final : public HostedMachine {
 
     void begin_snapshot(Worker& worker) override;
     [[nodiscard]] Capture capture() const override {
-        return capturing_ ? capturing_->phase.load() : Capture::done;
+        const auto job = latest_.lock();
+        return job ? job->phase.load() : Capture::done;
     }
     Result<std::size_t> read_snapshot(std::span<std::byte> out) override;
     void end_snapshot() override;
+
+    std::shared_ptr<Inspection> inspect(Worker& worker) override {
+        return take_image(worker, true);
+    }
+    std::shared_ptr<Inspection> rebuild(Worker& worker, std::string&& image) override;
+    void adopt(Worker& worker, const std::shared_ptr<Inspection>& rebuilt) override;
+    void note_image_bytes(std::uint64_t bytes) override { last_image_bytes_ = bytes; }
 
     Result<void> feed(std::span<const std::byte> bytes) override;
     Result<void> finish_feeding() override;
@@ -95,6 +105,7 @@ class ApplicationMachine final : public HostedMachine {
     }
     Result<kv::Answer> execute(std::uint64_t index, std::span<const std::byte> command);
     Result<void> execute_deferred();
+    std::shared_ptr<Inspection> take_image(Worker& worker, bool fingerprint);
 
     MachineType type_;
     /// Shared with the jobs that read it, which may outlast this machine.
@@ -110,7 +121,8 @@ class ApplicationMachine final : public HostedMachine {
 
     ImageHeader header_{};
     wire::Bytes header_bytes_{};
-    std::shared_ptr<Capturing> capturing_{}; // shared with its jobs
+    std::shared_ptr<Inspection> capturing_{}; // of a snapshot; shared with its jobs
+    std::weak_ptr<Inspection> latest_{};      // of a snapshot or of inspect()
     std::optional<std::array<std::span<const std::byte>, 3>> unread_{};
 
     std::deque<std::string> pieces_{}; // of the image; start() joins them, which takes time
@@ -138,7 +150,8 @@ ApplicationMachine::execute(std::uint64_t index, std::span<const std::byte> comm
             failure = threw(
                 "apply() at entry " + std::to_string(index) + ", the command " +
                     promtact::detail::quoted(logged.value),
-                *text + "; nothing is lost, so correct the program and start it on the same data");
+                *text + "; nothing is lost, so correct the program, start it on the same data, and "
+                        "run `ctl accept-loss` if every member has stopped");
         }
         replies_.add(bytes_of(reply));
         if (reply.size() > wire::value_bytes_max) return kv::Answer{.status = kv::Status::mismatch};
@@ -169,18 +182,45 @@ void ApplicationMachine::begin_snapshot(Worker& worker) {
     header_ = {.applied = applied_, .replies = replies_.value()};
     sessions_.begin_snapshot();
     if (!type_.make) return;
-    capturing_ = std::make_shared<Capturing>(); // shared: see capturing_
-    worker.post([source = instance_, job = capturing_] {
+    capturing_ = take_image(worker, false);
+}
+
+std::shared_ptr<Inspection> ApplicationMachine::take_image(Worker& worker, bool fingerprint) {
+    auto job = std::make_shared<Inspection>(); // shared with the worker
+    latest_ = job;
+    worker.post([source = instance_, job] {
         // Without the memory for a copy, the original can still be serialised.
         static_cast<void>(exception_from([&] { job->copy = source->copy(); }));
         if (job->copy) job->phase = Capture::serialising;
     });
-    worker.post([source = instance_, job = capturing_] {
+    worker.post([source = instance_, job, fingerprint] {
         const std::unique_ptr<StateMachine> copy = std::move(job->copy);
         const StateMachine& view = copy ? *copy : *source;
         job->exception = exception_from([&] { job->image = view.snapshot(); });
+        if (fingerprint) job->fingerprint = fingerprint_of(job->image);
         job->phase = Capture::done;
     });
+    return job;
+}
+
+std::shared_ptr<Inspection> ApplicationMachine::rebuild(Worker& worker, std::string&& image) {
+    auto job = std::make_shared<Inspection>(); // shared with the worker
+    job->image = std::move(image);
+    worker.post([make = type_.make, job] {
+        job->exception = exception_from([&] {
+            job->copy = make();
+            job->copy->restore(std::exchange(job->image, {}));
+            job->image = job->copy->snapshot();
+        });
+        job->fingerprint = fingerprint_of(job->image);
+        job->phase = Capture::done;
+    });
+    return job;
+}
+
+void ApplicationMachine::adopt(Worker& worker, const std::shared_ptr<Inspection>& rebuilt) {
+    PROMTACT_ASSERT(rebuilt->copy != nullptr);
+    worker.post([old = std::exchange(instance_, std::move(rebuilt->copy))] {}); // to free it there
 }
 
 Result<std::size_t> ApplicationMachine::read_snapshot(std::span<std::byte> out) {
@@ -209,7 +249,7 @@ Result<std::size_t> ApplicationMachine::read_snapshot(std::span<std::byte> out) 
 void ApplicationMachine::end_snapshot() {
     sessions_.end_snapshot();
     unread_.reset();
-    if (capture() == Capture::done) capturing_.reset();
+    capturing_.reset();
 }
 
 Result<void> ApplicationMachine::feed(std::span<const std::byte> bytes) {

@@ -5,8 +5,10 @@
 // implementation. The other holds an application's StateMachine.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -25,6 +27,8 @@ struct Query {
     std::string end{};
     std::uint32_t limit = 0;
 };
+
+struct Inspection;
 
 /// Used by one thread. Every machine logs its writes as kv::Command, which has the session fields.
 class HostedMachine {
@@ -66,6 +70,18 @@ class HostedMachine {
     /// Also for a snapshot that was not read to its end.
     virtual void end_snapshot() = 0;
 
+    // Only an application's machine has these. Each job is shared with the worker.
+
+    /// Takes an image of the present state. Requires: capture() is done
+    virtual std::shared_ptr<Inspection> inspect(Worker& /*worker*/) { return nullptr; }
+    /// Restores a new instance from another member's image, and takes an image of that.
+    virtual std::shared_ptr<Inspection> rebuild(Worker& /*worker*/, std::string&& /*image*/) {
+        return nullptr;
+    }
+    /// Goes on with the instance of a rebuild(). Requires: the image was of the index applied()
+    virtual void adopt(Worker& /*worker*/, const std::shared_ptr<Inspection>& /*rebuilt*/) {}
+    virtual void note_image_bytes(std::uint64_t /*bytes*/) {}
+
     // A new machine gets the bytes of a snapshot, if there is one, and then start().
 
     /// Errors of both: format, corrupt
@@ -75,6 +91,16 @@ class HostedMachine {
     virtual Result<void> start() { return {}; }
     /// Whether start() and the destructor run an application's code, and so belong on a Worker.
     [[nodiscard]] virtual bool runs_application() const { return false; }
+};
+
+/// One call of an application's snapshot(). The worker owns all fields until `phase` is done.
+struct Inspection {
+    std::atomic<HostedMachine::Capture> phase = HostedMachine::Capture::reading_state;
+    std::unique_ptr<StateMachine> copy{};
+    std::string image{};
+    /// Ignores the order of the image's bytes, which may follow that of a hash table.
+    std::uint64_t fingerprint = 0;
+    std::optional<std::string> exception{};
 };
 
 /// Memory that the quota allows for a key besides its bytes and those of its value.

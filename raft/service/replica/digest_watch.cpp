@@ -35,14 +35,16 @@ void DigestWatch::note_process(raft::NodeId member, std::uint64_t process) {
     if (peers_[member].process != process) peers_[member] = {.process = process};
 }
 
-raft::Index
-DigestWatch::confirmed(const raft::Configuration& members, raft::NodeId self, raft::Index own) {
+raft::Index DigestWatch::confirmed(const raft::Configuration& members, raft::NodeId self) {
     if (members.voters.empty()) return 0;
     const auto agreed = [&](raft::NodeId voter) -> raft::Index {
-        if (voter == self) return own;
+        if (voter == self) return last_;
         return peers_.contains(voter) ? peers_.at(voter).agrees_at : 0;
     };
-    return raft::committed_index(members, agreed, scratch_);
+    raft::Index index = raft::committed_index(members, agreed, scratch_);
+    for (const auto& [member, peer] : peers_)
+        index = std::max(index, std::min(peer.agrees_at, peer.confirmed));
+    return index;
 }
 
 void DigestWatch::settle(raft::NodeId member, Peer& peer, std::optional<Heard>& heard) {

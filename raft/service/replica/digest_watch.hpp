@@ -29,6 +29,10 @@ class DigestWatch {
     void record(raft::Index index, std::uint64_t digest);
     /// A report from ahead of us is kept until we reach its index.
     void hear(raft::NodeId member, const wire::Report& report);
+    /// A quorum has the member's digest at this index.
+    void hear_confirmed(raft::NodeId member, raft::Index index) {
+        peers_[member].confirmed = index;
+    }
     /// Forgets what an earlier process of the member reported, since its program may have changed.
     void note_process(raft::NodeId member, std::uint64_t process);
     /// Compares the reports that we have reached and updates verdict().
@@ -37,9 +41,8 @@ class DigestWatch {
     [[nodiscard]] Verdict verdict() const noexcept { return verdict_; }
     /// The index at which a voter was seen to differ. Requires: verdict() is not `agreed`
     [[nodiscard]] raft::Index differs_at() const noexcept { return differs_at_; }
-    /// The highest index at which a quorum has our digest, if we count up to `own`.
-    [[nodiscard]] raft::Index
-    confirmed(const raft::Configuration& members, raft::NodeId self, raft::Index own);
+    /// The highest index at which a quorum has our digest, as we or a peer have seen.
+    [[nodiscard]] raft::Index confirmed(const raft::Configuration& members, raft::NodeId self);
     [[nodiscard]] std::uint64_t comparisons() const noexcept { return comparisons_; }
 
   private:
@@ -54,6 +57,7 @@ class DigestWatch {
         std::optional<Heard> newest{};
         raft::Index agrees_at = 0;  // the latest match
         raft::Index differs_at = 0; // the first mismatch after it, or 0
+        raft::Index confirmed = 0;
     };
 
     void settle(raft::NodeId member, Peer& peer, std::optional<Heard>& heard);

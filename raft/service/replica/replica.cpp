@@ -44,8 +44,7 @@ Node::open(const ServerOptions& options, Network& network, Host& host) {
     tuning.append_entries_max = 1024;
     tuning.inflight_messages = 64;
     tuning.uncommitted_bytes_max = Replica::write_bytes_max;
-    // Nothing is sent during a batch, and an application's commands may be slow.
-    tuning.apply_bytes_max = options.machine.make ? 16U << 10 : 1U << 20;
+    tuning.apply_bytes_max = 1U << 20;
     // A count cannot bound memory when entries reach 2 MiB. compaction_due() retains by size.
     tuning.trailing_entries = 4;
     host.scale(tuning);
@@ -84,7 +83,7 @@ Result<void> Replica::start(const raft::Recovered& recovered, ReplyRecord replie
     Health::report_start(core_, recovered.hard, copied);
     watch_location();
     restore_witness(recovered);
-    if (options_.machine.make) PROMTACT_TRY(check_replay(std::move(replies)));
+    if (options_.machine.make) PROMTACT_TRY(start_application(recovered, std::move(replies)));
     const wire::Member self = address_of(options_.id);
     log_event(
         LogLevel::info, "serving",
@@ -147,7 +146,10 @@ void Replica::on_tick() {
         core_.tick();
     }
     compare_digests();
-    if (replies_ && !log_watch_.lost()) replies_->on_tick(election_timeout());
+    if (replies_ && !log_watch_.lost()) {
+        replies_->on_tick(election_timeout());
+        if (ticks_ % cluster_.election_ticks == 0) program_->save(); // after a failure
+    }
     watch_quota();
     if (ticks_ % (cluster_.election_ticks / 2) == 0) send_reports();
     const bool writing = !batches_begun_.empty() && !store().log().disk_full();
@@ -185,8 +187,9 @@ bool Replica::turn() {
     const Result<bool> again = step_snapshots();
     if (!again) stop_on(again.error());
     if (!again || *again) return !failure_;
+    core_.pause_applying(!may_apply() || !unapplied_.empty());
     return (core_.has_output() && store().has_room()) || may_propose() || may_answer_reads() ||
-           reads_.round_due();
+           reads_.round_due() || (!unapplied_.empty() && may_apply());
 }
 
 Result<bool> Replica::step_snapshots() {
@@ -194,14 +197,17 @@ Result<bool> Replica::step_snapshots() {
     if (step.installed) {
         addresses_ = state_.addresses;
         forks_.on_snapshot_installed();
+        unapplied_.clear();
         if (replies_) replies_->on_installed(present_mark());
+        if (check_) check_->on_installed();
     }
     if (step.chunk) send(*step.chunk);
     return step.again;
 }
 
 Result<void> Replica::drive() {
-    core_.pause_applying(state_is_lent());
+    if (!unapplied_.empty() || !unsettled_.empty()) PROMTACT_TRY(apply_committed());
+    core_.pause_applying(!may_apply() || !unapplied_.empty());
     PROMTACT_TRY(pump_store());
     if (may_propose()) propose_staged();
     if (reads_.round_due()) request_read_index();
@@ -217,6 +223,8 @@ Result<void> Replica::drive() {
     if (core_.fault() != raft::Fault::none)
         return Error{Errc::corrupt, 0, "Raft stopped: " + std::string(to_string(core_.fault()))};
     health_.on_progress(core_, now());
+    drained_ = drained_ || (shutdown_deadline_ && drained());
+    if (check_) check_state();
     answer_reads();
     if (replies_) confirm_replies();
     observe_leader();
@@ -261,34 +269,52 @@ Result<void> Replica::take_output() {
         PROMTACT_TRY(pump_store());
     }
     network_.flush(); // all disks work on the next batch while we apply the last one
+    unapplied_.insert(unapplied_.end(), output_.apply.begin(), output_.apply.end());
+    unsettled_.insert(unsettled_.end(), output_.reads.begin(), output_.reads.end());
     PROMTACT_TRY(apply_committed());
-    for (const raft::ReadyRead& read : output_.reads)
-        settle_reads(read.context, Status::ok);
     answer_failures();
     snapshots_.on_output(output_);
     return {};
 }
 
+/// An application's commands may be slow, so they give way to heartbeats after 5 ms.
 Result<void> Replica::apply_committed() {
     answered_bytes_ = withheld_bytes_;
-    for (const raft::Entries& run : output_.apply) {
-        for (const raft::Entry& entry : run) {
-            PROMTACT_TRY_ASSIGN(kv::Answer answer, state_.apply(entry));
-            const std::uint64_t digest = state_.machine->digest().low;
-            digests_.record(entry.index, digest);
-            if (replies_) replies_->on_applied(entry, digest);
-            if (entry.kind == raft::EntryKind::command) ++counters_.committed;
-            if (entry.kind == raft::EntryKind::configuration)
-                PROMTACT_TRY(forks_.on_configuration(entry));
-            if (answer.duplicate) ++counters_.duplicates;
-            if (entry.index == core_.configuration_index()) {
-                log_event(
-                    LogLevel::info, "membership changed",
-                    {{"index", entry.index}, {"members", to_string(core_.configuration())}});
-            }
-            answer_write(entry, std::move(answer));
+    const Time deadline = replies_ ? now() + std::chrono::milliseconds(5) : Time{};
+    for (bool more = may_apply(); more && !unapplied_.empty();) {
+        raft::Entries& run = unapplied_.front();
+        std::uint32_t count = 0;
+        while (more && count < run.size()) {
+            PROMTACT_TRY(apply(run[count++]));
+            more = !replies_ || (now() < deadline && !(check_ && check_->holds_entries()));
+        }
+        if (count == run.size()) {
+            unapplied_.pop_front();
+        } else {
+            run = run.sub(count, run.size() - count);
         }
     }
+    for (; !unsettled_.empty() && unsettled_.front().index <= state_.machine->applied();
+         unsettled_.pop_front()) {
+        settle_reads(unsettled_.front().context, Status::ok);
+    }
+    return {};
+}
+
+Result<void> Replica::apply(const raft::Entry& entry) {
+    PROMTACT_TRY_ASSIGN(kv::Answer answer, state_.apply(entry));
+    const std::uint64_t digest = state_.machine->digest().low;
+    digests_.record(entry.index, digest);
+    if (replies_) replies_->on_applied(entry, digest);
+    if (entry.kind == raft::EntryKind::command) ++counters_.committed;
+    if (entry.kind == raft::EntryKind::configuration) PROMTACT_TRY(forks_.on_configuration(entry));
+    if (answer.duplicate) ++counters_.duplicates;
+    if (entry.index == core_.configuration_index()) {
+        log_event(
+            LogLevel::info, "membership changed",
+            {{"index", entry.index}, {"members", to_string(core_.configuration())}});
+    }
+    answer_write(entry, std::move(answer));
     return {};
 }
 
@@ -357,6 +383,14 @@ void Replica::begin_shutdown() {
 bool Replica::finished() const {
     if (failure_) return true;
     if (!shutdown_deadline_) return false;
+    if (!snapshots_.lacks_last()) return drained_;
+    // systemd waits for 90 s by default.
+    const Time extension =
+        snapshots_.progresses() ? std::chrono::minutes(1) : 3 * election_timeout();
+    return now() >= *shutdown_deadline_ + extension;
+}
+
+bool Replica::drained() const {
     if (now() >= *shutdown_deadline_) return true;
     // The successor may need our vote, so stay until it has won.
     const bool replaced = !leads() && core_.leader() != raft::no_node;
@@ -373,8 +407,9 @@ Result<void> Replica::close() {
     if (failure_) return *failure_;
     if (log_watch_.holds_writes()) return {}; // as after a crash
     if (replies_ && !log_watch_.lost()) {
-        replies_->rewrite();
-        replies_->save(!outvoted_.empty());
+        replies_->close();
+        if (last_snapshot_asked_ && !snapshots_.lacks_last())
+            program_->on_clean_stop(snapshots_.written() > 0);
     }
     update_witness(true);
     if (!may_be_older_copy_) record_location(); // so that a copy of the running member differs

@@ -31,6 +31,7 @@
 #include "replica/quota.hpp"
 #include "replica/reply_watch.hpp"
 #include "replica/snapshots.hpp"
+#include "replica/state_check.hpp"
 #include "replica/witness.hpp"
 
 namespace promtact::service {
@@ -109,7 +110,13 @@ class Replica final : public Node {
     Result<void> drive();
     Result<void> take_output();
     Result<bool> step_snapshots();
+    [[nodiscard]] bool may_apply() const {
+        return !state_is_lent() && !(check_ && check_->holds_entries());
+    }
     Result<void> apply_committed();
+    Result<void> apply(const raft::Entry& entry);
+    /// Whether the requests in flight and the leadership have left this member.
+    [[nodiscard]] bool drained() const;
     void send(const raft::Message& message);
     void observe_leader();
     void trim_heap_when_idle();
@@ -140,9 +147,13 @@ class Replica final : public Node {
 
     // replies.cpp
     [[nodiscard]] ReplyMark present_mark() const;
-    Result<void> check_replay(ReplyRecord record);
-    /// Requires: replies_
+    Result<void> start_application(const raft::Recovered& recovered, ReplyRecord record);
+    // These require replies_.
+    Result<void> hear_application(raft::NodeId member, const wire::Report& report);
+    void send_brief(raft::NodeId to, ApplicationReport application);
+    void send_digests();
     void confirm_replies();
+    void check_state();
     /// Whether a stale read may show a state that no quorum has confirmed, because there is none.
     [[nodiscard]] bool answers_alone() const;
     void respond_once_confirmed(const Caller& caller, wire::Response response);
@@ -169,7 +180,8 @@ class Replica final : public Node {
     [[nodiscard]] bool falls_behind() const;
     void settle_reads(std::uint64_t batch, Status status);
     [[nodiscard]] bool may_answer_reads() const {
-        return reads_.has_confirmed() && !state_is_lent() && withheld_bytes_ < write_bytes_max;
+        return reads_.has_confirmed() && !state_is_lent() && withheld_bytes_ < write_bytes_max &&
+               (!check_ || check_->allows_queries() || answers_alone());
     }
     void answer_reads();
     void answer_failures();
@@ -234,9 +246,14 @@ class Replica final : public Node {
     State state_{};
     Snapshotter snapshots_;
     raft::Output output_{};
+    // What the core has handed out, and an application has yet to get to.
+    std::deque<raft::Entries> unapplied_{};
+    std::deque<raft::ReadyRead> unsettled_{};
     std::optional<Error> failure_{};
     std::optional<Time> shutdown_deadline_{};
     raft::NodeId successor_ = 0; // at shutdown
+    bool drained_ = false;
+    bool last_snapshot_asked_ = false;
 
     raft::LogPosition synced_{};     // how far a damaged log had reached; from recovery
     raft::LogPosition known_loss_{}; // the same, or the floor if that is later
@@ -250,10 +267,15 @@ class Replica final : public Node {
     Founding founding_{};
     std::set<raft::NodeId> disowned_by_{}; // nodes of the file that knew us with other data
     DigestWatch digests_{};
-    std::optional<ReplyWatch> replies_{};    // only for an application
+    std::optional<ReplyWatch> replies_{}; // only for an application, as the next two
+    std::optional<ProgramWatch> program_{};
+    std::optional<StateCheck> check_{};
     std::string outvoted_{};                 // why, while no quorum can confirm its replies
     std::set<raft::NodeId> brief_readers_{}; // see wire::Report::wants_brief
     raft::Index reported_ = 0;               // to them
+    raft::Index reported_confirmed_ = 0;
+    /// A ReadIndex round that counts for readiness once the replies up to its index are confirmed.
+    std::optional<std::pair<raft::Index, Time>> probe_{};
     Quota quota_{};
     std::set<raft::NodeId> unfit_{}; // members that report why_unfit_to_lead()
     AddressBook addresses_{};        // also from entries that are not committed yet

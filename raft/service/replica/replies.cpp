@@ -17,41 +17,76 @@ ReplyMark Replica::present_mark() const {
     return {applied, core_.log().term(applied).value_or(0), state_.machine->digest().low};
 }
 
-/// Runs before the member speaks to anybody.
-Result<void> Replica::check_replay(ReplyRecord record) {
+/// Replays the recorded entries before the member speaks to anybody.
+Result<void> Replica::start_application(const raft::Recovered& recovered, ReplyRecord record) {
     const raft::Index through = record.marks.empty() ? 0 : record.marks.back().index;
     replies_.emplace(directory_, present_mark(), std::move(record));
     Result<void> replayed;
     while (replayed && state_.machine->applied() < through) {
-        PROMTACT_ASSERT(core_.has_output());
-        replayed = take_output();
+        PROMTACT_ASSERT(core_.has_output() || !unapplied_.empty());
+        replayed = unapplied_.empty() ? take_output() : apply_committed();
     }
     // A difference explains an exception that follows it.
-    const bool alone = core_.configuration().voters == std::vector{options_.id};
-    if (Result<void> same = replies_->end_replay(alone || !replayed); !same) replayed = same;
-    if (replayed) return {};
-    // Otherwise the earlier program would find a crash.
-    disk_->wal_files().screen = nullptr;
-    static_cast<void>(disk_->close().has_value());
-    return replayed;
+    if (Result<void> same = replies_->end_replay(); !same) replayed = same;
+    if (!replayed) { // otherwise the earlier program would find a crash
+        disk_->wal_files().screen = nullptr;
+        static_cast<void>(disk_->close().has_value());
+        return replayed;
+    }
+    program_.emplace(directory_, options_.machine, recovered).save();
+    const auto send = [this](raft::NodeId to, const ApplicationReport& report) {
+        send_brief(to, report);
+    };
+    check_.emplace(
+        StateCheck::Parts{host_, network_, core_, state_, snapshots_, *program_, send},
+        election_timeout());
+    return {};
+}
+
+Result<void> Replica::hear_application(raft::NodeId member, const wire::Report& report) {
+    if (report.process != 0) {
+        digests_.note_process(member, report.process);
+        check_->note_process(member, report.process, !report.application.empty());
+    }
+    if (report.application.empty()) return {};
+    PROMTACT_TRY_ASSIGN(const auto application, decode_application_report(report.application));
+    digests_.hear_confirmed(member, application.confirmed);
+    if (!forks_.forked(member) && !diverged()) check_->hear(member, application);
+    return {};
+}
+
+void Replica::send_brief(raft::NodeId to, ApplicationReport application) {
+    wire::Bytes* out = brief_readers_.contains(to) ? network_.peer_buffer(to, true) : nullptr;
+    if (out == nullptr) return;
+    application.confirmed = replies_->confirmed();
+    wire::encode(
+        wire::Report{
+            .applied = state_.machine->applied(),
+            .digest = state_.machine->digest().low,
+            .application = encode_application_report(application)},
+        *out);
+}
+
+/// Followers report to the leader, which passes on what a quorum has confirmed. Among 3 voters, a
+/// follower and the leader are a quorum already.
+void Replica::send_digests() {
+    const raft::Index applied = state_.machine->applied();
+    const bool new_digest = std::exchange(reported_, applied) != applied;
+    const bool newly_confirmed =
+        std::exchange(reported_confirmed_, replies_->confirmed()) != replies_->confirmed();
+    if (!leads()) {
+        if (new_digest) send_brief(core_.leader(), {});
+        return;
+    }
+    const raft::Configuration& members = core_.configuration();
+    for (const raft::NodeId id : brief_readers_) {
+        const bool needs_us = members.voters.size() > 3 || !members.is_voter(id);
+        if (new_digest || (newly_confirmed && needs_us)) send_brief(id, {});
+    }
 }
 
 void Replica::confirm_replies() {
     const raft::Configuration& members = core_.configuration();
-    // Even a digest that is about to be outvoted is reported, or a peer might not learn the same.
-    if (!log_watch_.lost()) replies_->save(!outvoted_.empty()); // else the path may be another's
-    const ReplyMark vouched = replies_->vouched();
-    if (std::exchange(reported_, vouched.index) != vouched.index) {
-        // Among 3 voters, a follower and the leader are a quorum, so the third can wait for a tick.
-        const bool needs_all = leads() || members.voters.size() > 3;
-        for (const raft::NodeId id : brief_readers_) {
-            const bool urgent = needs_all || id == core_.leader() || !members.is_voter(id);
-            if (wire::Bytes* out = network_.peer_buffer(id, urgent)) {
-                wire::encode(
-                    wire::Report{.applied = vouched.index, .digest = vouched.digest}, *out);
-            }
-        }
-    }
     digests_.record(state_.machine->applied(), state_.machine->digest().low);
     digests_.compare(members, options_.id);
     if (digests_.verdict() != DigestWatch::Verdict::agreed) replies_->doubt(digests_.differs_at());
@@ -61,18 +96,36 @@ void Replica::confirm_replies() {
         outvoted_ = "this member's state has diverged from the others in the entries " +
                     std::to_string(std::min(replies_->confirmed() + 1, digests_.differs_at())) +
                     " to " + std::to_string(digests_.differs_at()) +
-                    "; start it with a program that gives the same replies as theirs, and "
-                    "replace it if that does not help";
+                    "; start it with a program that gives the same replies as theirs, or replace "
+                    "it. If no majority agrees, restore one member's `backup create -data-dir` as "
+                    "a cluster of one";
         log_event(LogLevel::error, outvoted_, {{"node", options_.id}});
-        if (!log_watch_.lost()) replies_->save(true);
     }
-    replies_->confirm(digests_.confirmed(members, options_.id, vouched.index));
-    snapshots_.set_confirmed(replies_->confirmed(), answers_alone());
+    replies_->confirm(digests_.confirmed(members, options_.id));
+    send_digests();
+    if (probe_ && probe_->first <= replies_->confirmed()) {
+        quorum_seen_ = std::exchange(probe_, std::nullopt)->second;
+        if (!log_watch_.lost()) program_->on_ready(state_.machine->applied());
+    }
+    snapshots_.set_confirmed(replies_->confirmed(), answers_alone() && !check_->builds_differ());
     release_responses();
 }
 
+/// A clean stop takes a snapshot, so that the next build executes none of these commands again.
+void Replica::check_state() {
+    if (drained_ && !last_snapshot_asked_ && program_->trusted() &&
+        why_state_is_suspect().empty() && !log_watch_.lost()) {
+        last_snapshot_asked_ = true;
+        snapshots_.take_last(state_.machine->applied());
+    }
+    snapshots_.allow(check_->allows_snapshots());
+    check_->step(
+        (reads_.has_confirmed() && !check_->allows_queries()) || snapshots_.awaits_permission());
+    snapshots_.allow(check_->allows_snapshots());
+}
+
 bool Replica::answers_alone() const {
-    return core_.leader() == raft::no_node && why_state_is_suspect().empty();
+    return core_.leader() == raft::no_node && why_state_is_suspect().empty() && program_->trusted();
 }
 
 void Replica::respond_once_confirmed(const Caller& caller, wire::Response response) {

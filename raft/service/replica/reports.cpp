@@ -14,11 +14,11 @@ namespace promtact::service {
 Result<void> Replica::on_report(std::uint64_t member, const wire::Frame& frame) {
     if (frame.payload.empty()) return {}; // a plain ping
     PROMTACT_TRY_ASSIGN(const wire::Report report, wire::decode_report(frame.payload));
+    if (replies_) PROMTACT_TRY(hear_application(member, report));
     if (replies_ && report.process == 0) { // a brief one
         digests_.hear(member, report);
         return {};
     }
-    if (replies_) digests_.note_process(member, report.process);
     brief_readers_.erase(member);
     if (report.wants_brief) brief_readers_.insert(member);
     if (report.challenge != 0) {
@@ -55,7 +55,7 @@ Result<void> Replica::learn_identity(const Identity& identity) {
 }
 
 wire::Report Replica::own_report() const {
-    const ReplyMark mark = replies_ ? replies_->vouched() : present_mark();
+    const ReplyMark mark = present_mark();
     wire::Report report{
         .applied = mark.index,
         .digest = mark.digest,
@@ -67,6 +67,11 @@ wire::Report Replica::own_report() const {
         .wants_brief = replies_.has_value()};
     for (const auto& [member, number] : directory_.identity().instances)
         report.instances.push_back({member, number});
+    if (check_) {
+        ApplicationReport application = check_->report();
+        application.confirmed = replies_->confirmed();
+        report.application = encode_application_report(application);
+    }
     witness_.add_to(report);
     report.terms = forks_.lineage();
     report.standing = forks_.standing();

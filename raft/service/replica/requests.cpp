@@ -164,6 +164,10 @@ bool Replica::admit(const Caller& caller) {
         reject(caller, Status::no_leader, why); // sends the client to another member
         return false;
     }
+    if (program_ && !program_->trusted()) {
+        reject(caller, Status::no_leader, check_->problem());
+        return false;
+    }
     if (const std::string_view why = admission_.why_refused(); !why.empty()) {
         reject(caller, Status::no_leader, why);
         return false;
@@ -369,7 +373,8 @@ void Replica::settle_reads(std::uint64_t batch, Status status) {
     const char* why = core_.leader() == raft::no_node ? "" : "no quorum confirmed the read";
     if (status != Status::ok) return reject(reads_.fail(batch), status, why);
     rounds_begun_.erase(rounds_begun_.begin(), rounds_begun_.lower_bound(batch));
-    if (round) quorum_seen_ = round.mapped();
+    if (round && !replies_) quorum_seen_ = round.mapped();
+    if (round && replies_ && !probe_) probe_.emplace(state_.machine->applied(), round.mapped());
     reads_.confirm(batch);
 }
 
@@ -381,6 +386,10 @@ void Replica::answer_reads() {
         const ReadQueue::Read read = reads_.take_confirmed();
         if (network_.congested(read.caller.connection)) {
             reject(read.caller, Status::overloaded, "too many responses are unread");
+            continue;
+        }
+        if (check_ && !read.caller.stale && !check_->allows_queries()) {
+            reject(read.caller, Status::no_leader);
             continue;
         }
         if (read.caller.op == wire::Op::backup) {
@@ -421,7 +430,7 @@ void Replica::expire(Time arrived_before) {
     if (options_.machine.make) {
         reject(
             reads_.expire_confirmed(arrived_before), Status::unavailable,
-            "the state machine is busy with a snapshot or other queries");
+            "the state machine is busy with a snapshot, a check or other queries");
         drop_withheld(arrived_before);
     }
     if (transfer_ && transfer_->caller.arrived < arrived_before) {

@@ -91,6 +91,13 @@ void Replica::accept_loss(const Caller& caller) {
         return respond(
             caller, {.found = true, .message = "no longer waits for the other founders"});
     }
+    if (program_ && !program_->trusted() && core_.leader() != raft::no_node) {
+        program_->trust();
+        log_event(
+            LogLevel::warn, "an operator has accepted this program's state",
+            {{"node", options_.id}});
+        return respond(caller, {.found = true, .message = "goes on with this program's state"});
+    }
     const bool waits =
         core_.possible_loss() || may_be_older_copy_ || member_ahead().id != raft::no_node;
     if (!waits || (core_.leader() != raft::no_node && !overtaken()))

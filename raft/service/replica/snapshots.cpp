@@ -114,9 +114,9 @@ std::optional<raft::SnapshotMeta> Snapshotter::next_snapshot() const {
 
 bool Snapshotter::snapshot_due() const {
     // The store keeps two snapshots. A third would delete the one that the core still sends.
-    if (uncompacted_ || stopping_) return false;
+    if (uncompacted_ || (stopping_ && !lacks_last())) return false;
     const bool probe = !warning_.empty() && host_.now() >= probe_at_;
-    if (!rewrite_due_ && !probe && !log_has_grown(1) && !backup_needs_snapshot() &&
+    if (!rewrite_due_ && !probe && !log_has_grown(1) && !backup_needs_snapshot() && !lacks_last() &&
         !store_.log().disk_full())
         return false;
     return host_.now() >= retry_at_ && next_snapshot();
@@ -126,7 +126,7 @@ bool Snapshotter::snapshot_due() const {
 /// under load would find the entries after it gone, and be sent the next, without end.
 bool Snapshotter::compaction_due() const {
     if (!uncompacted_) return false;
-    if (rewrite_due_) return true;
+    if (rewrite_due_ || lacks_last()) return true;
     if (store_.log().disk_full() || growth_.bytes > retained_log_bytes + 4 * uncompacted_->bytes)
         return true;
     if (quota_ != 0 && growth_.bytes > std::max(snapshot_log_bytes, 2 * quota_)) return true;
@@ -142,7 +142,7 @@ bool Snapshotter::compaction_due() const {
 
 void Snapshotter::write_piece() {
     if (state_.machine->capture() != HostedMachine::Capture::done) return;
-    if (writing_ ? writing_index_ > confirmed_ : !snapshot_due()) return;
+    if (writing_ ? writing_index_ > confirmed_ : !allowed_ || !snapshot_due()) return;
     if (!std::exchange(writing_, true)) {
         began_ = host_.now();
         growth_ = {.wal_mark = store_.log().stats().bytes_written};

@@ -59,8 +59,14 @@ class Snapshotter {
     void set_confirmed(raft::Index index, bool alone) {
         confirmed_ = alone && backup_needs_snapshot() ? raft::committed_everything : index;
     }
-    /// Starts no more snapshots.
+    /// While false, no snapshot begins.
+    void allow(bool allowed) { allowed_ = allowed; }
+    /// Replaces the newest snapshot, even if nothing was applied since.
+    void rewrite() { rewrite_due_ = true; }
+    /// Starts no more snapshots, except for take_last().
     void begin_shutdown() { stopping_ = true; }
+    /// Asks for a snapshot that includes this index.
+    void take_last(raft::Index index) { last_index_ = index; }
 
     /// Acts on a job that has returned and starts the next. After an error the member must stop.
     Result<Step> step();
@@ -70,6 +76,14 @@ class Snapshotter {
     [[nodiscard]] bool streams_to(ConnectionId connection) const {
         return backup_ && backup_->connection == connection;
     }
+    [[nodiscard]] Worker& worker() const { return *worker_; }
+    /// A snapshot would begin if it were allowed.
+    [[nodiscard]] bool awaits_permission() const {
+        return !allowed_ && !writing_ && snapshot_due();
+    }
+    [[nodiscard]] bool lacks_last() const { return last_index_ > files().newest().index; }
+    /// Only the application or the disk can delay the snapshot in flight.
+    [[nodiscard]] bool progresses() const { return writing_ && writing_index_ <= confirmed_; }
     [[nodiscard]] std::uint64_t written() const { return written_; }
     /// Not empty while a damaged or missing snapshot cannot be replaced.
     [[nodiscard]] std::string_view fault() const { return fault_; }
@@ -151,6 +165,8 @@ class Snapshotter {
     Time probe_at_ = Time::max(); // when to write a snapshot to see whether the failure is over
     Time receive_at_{};           // until then chunks are dropped
     bool stopping_ = false;
+    bool allowed_ = true;
+    raft::Index last_index_ = 0;
     std::uint64_t quota_ = 0;
     raft::Index confirmed_ = raft::committed_everything;
     Growth growth_{};

@@ -116,7 +116,7 @@ bool Replica::lacks_synced_entries() const {
 }
 
 std::string_view Replica::role() const {
-    if (diverged()) return "diverged";
+    if (diverged() || (check_ && check_->drifts())) return "diverged";
     if (leads()) return "leader";
     if (core_.dismissed()) return "removed";
     if (core_.role() != raft::Role::follower) return "candidate";
@@ -129,7 +129,7 @@ std::string_view Replica::role() const {
 std::string_view Replica::why_unfit_to_lead() const {
     if (!network_.fault().empty()) return network_.fault();
     if (log_watch_.lost()) return log_watch_.reason();
-    if (replies_ && !replies_->fault().empty()) return replies_->fault();
+    if (check_ && check_->drifts()) return check_->problem();
     return health_.lost_file().empty() ? snapshots_.fault() : health_.lost_file();
 }
 
@@ -146,9 +146,10 @@ std::string_view Replica::why_not_ready() const {
     if (!health_.stall().empty()) return health_.stall();
     if (const std::string_view why = why_unfit_to_lead(); !why.empty()) return why;
     if (core_.leader() == raft::no_node) return health_.why_no_leader();
+    if (check_ && !check_->problem().empty()) return check_->problem();
     if (!health_.commit_stall().empty()) return health_.commit_stall();
     if (!quorum_seen_ || now() - *quorum_seen_ > 3 * election_timeout())
-        return "no quorum, or still catching up";
+        return "no quorum, or this member or its quorum is still catching up";
     return {};
 }
 
@@ -177,6 +178,8 @@ wire::NodeStatus Replica::status() const {
     if (options_.machine.make) node.machine = options_.machine.name;
     if (!snapshots_.warning().empty()) node.warnings.emplace_back(snapshots_.warning());
     if (!witness_file_.warning().empty()) node.warnings.push_back(witness_file_.warning());
+    if (replies_ && !replies_->warning().empty()) node.warnings.emplace_back(replies_->warning());
+    if (check_ && !check_->warning().empty()) node.warnings.emplace_back(check_->warning());
     for (const auto& [id, peer] : forks_.peers()) {
         const bool contested = forks_.verdict() == ForkWatch::Verdict::contested;
         if (!peer.forked || !(contested || core_.configuration().contains(id))) continue;
@@ -222,7 +225,15 @@ std::string Replica::metrics() const {
         digests_.comparisons());
     out.add(
         "promtact_diverged", "1 while no quorum confirms a state that differs from a peer's.",
-        !why_state_is_suspect().empty());
+        !why_state_is_suspect().empty() || (check_ && check_->drifts()));
+    if (check_) {
+        out.add(
+            "promtact_confirmed_index", "Last index whose replies a quorum has confirmed.",
+            replies_->confirmed());
+        out.add(
+            "promtact_state_repairs_total", "States that differed and were replaced by a peer's.",
+            check_->repairs());
+    }
     out.add("promtact_quota_bytes", "The smallest quota of any voter.", quota_.limit());
     out.add("promtact_quota_member", "The voter with the smallest quota.", quota_.limited_by());
     out.add("promtact_quota_used_bytes", "Size of the state.", state_.machine->used_bytes());

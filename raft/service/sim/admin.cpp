@@ -188,6 +188,7 @@ void Admin::step(const Users::Runs& runs) {
     runs_ = &runs;
     while (!timers_.empty() && timers_.begin()->first <= world_.now())
         timers_.extract(timers_.begin()).mapped()();
+    release_once_served();
     if (world_.varied && world_.now() % 32 == 0) probe_one(runs);
     if (forgotten_ != nullptr && forgotten_->status() != nullptr && forgotten_->status()->ready) {
         world_.violate(
@@ -414,6 +415,10 @@ sim::Tried Admin::operate(const Operation& operation, const Users::Runs& runs) {
     if (machine.condition.leftover) return sim::Tried::not_now;
     const bool meddled = machine.condition.swapped || machine.condition.tampered;
     if (meddled && word != "kill" && word != "stop") return sim::Tried::not_now;
+    if (word == "upgrade" || word == "slowApply" || word == "stopOne")
+        return change_program(word, machine, operation.end.value());
+    if ((word == "wipe" || word == "replace") && (upgrading_ != nullptr || kept_down_ != nullptr))
+        return sim::Tried::not_now;
     if (word == "wipe") return wipe(machine);
     if (word == "replace") return replace(machine);
     if (word == "settime") { // by more than the session timeout
@@ -429,6 +434,7 @@ sim::Tried Admin::operate(const Operation& operation, const Users::Runs& runs) {
 
 std::string Admin::unfinished() const {
     if (!timers_.empty() || world_.now() < world_.ambush_until) return "an accident lasts";
+    if (kept_down_ != nullptr) return "the majority does not serve while one member is down";
     if (!tasks_.empty() && tasks_.front().ready)
         return "member " + std::to_string(tasks_.front().member) + " does not report its fault";
     if (!tasks_.empty()) {

@@ -101,6 +101,12 @@ class Admin {
         std::uint64_t end);
     void remove_for_a_while(Machine& machine, const std::string& path, std::uint64_t end);
 
+    // upgrades.cpp
+    sim::Tried change_program(const std::string& word, Machine& machine, std::uint64_t end);
+    void restart_with(Machine& machine, Program program);
+    void keep_down(Machine& machine);
+    void release_once_served();
+
     // accidents.cpp
     /// The machine, and each other member's with a probability of 1/2.
     std::vector<Machine*> with_others(Machine& machine);
@@ -144,6 +150,11 @@ class Admin {
     std::uint64_t harmed_ = 0;    // the one member whose files may be damaged
     bool several_harmed_ = false; // then no further one may be
     std::uint64_t wipes_ = 0;
+    std::uint64_t correct_build_ = 1; // the latest
+    std::uint64_t ready_at_ = 0;      // the step since which upgrading_ is ready
+    std::uint64_t upgraded_at_ = 0;   // step
+    Machine* upgrading_ = nullptr;    // until it is ready with a correct program
+    Machine* kept_down_ = nullptr;    // until the others have served without it
 };
 
 } // namespace promtact::service_sim

@@ -31,11 +31,15 @@ void Conduct::on_start(const wire::NodeStatus& node, bool empty) {
 
 void Conduct::on_tick(const service::Network& network) {
     const std::uint64_t waited = ticks_++;
+    acknowledged_.push_back(world_.acknowledged);
+    if (acknowledged_.size() > 4 * election_ticks) acknowledged_.pop_front();
     swapped_ticks_ = condition_.swapped ? swapped_ticks_ + 1 : 0;
     if (std::ranges::any_of(pending_, [this](const Pending& one) { return one.due < ticks_; }))
         violate("a request is answered in time", "keeps a client waiting beyond requestTimeout");
-    if (stopping_since_ && ticks_ > *stopping_since_ + 3 * election_ticks + 2)
-        violate("a server stops after SIGTERM", "still runs after 3 election timeouts");
+    const auto snapshot_ticks = static_cast<std::uint64_t>(
+        options_.machine.make ? std::chrono::minutes(1) / options_.cluster.tick : 0);
+    if (stopping_since_ && ticks_ > *stopping_since_ + 3 * election_ticks + 2 + snapshot_ticks)
+        violate("a server stops after SIGTERM", "still runs after its deadline");
     if (!waiting_) return;
     const wire::ClusterFile& file = options_.cluster;
     const bool alone = std::ranges::count(file.nodes, false, &wire::NodeConfig::join) == 1;
@@ -126,12 +130,15 @@ void Conduct::on_event(service::Event event) {
     case Event::snapshot_stored:
         abandoned_ = false;
         return;
+    case Event::state_replaced:
+        return world_.reach(goal::state_replaced);
     }
     PROMTACT_UNREACHABLE();
 }
 
 void Conduct::on_log(LogLevel level, std::string_view text) const {
-    if (level == LogLevel::error && !harmed() && world_.skewed == 0 && !condition_.clone)
+    if (level == LogLevel::error && !harmed() && world_.skewed == 0 && !world_.flawed &&
+        !condition_.clone)
         violate("a healthy member logs no error", text);
 }
 
@@ -155,16 +162,26 @@ void Conduct::on_status(
         violate("members with different cluster files refuse each other", "has a peer");
     if (condition_.leftover) return;
     check_addresses(node, peers);
-    if (!world_.rewound) world_.note_state(node.applied, node.digest, node.id);
+    if (!world_.rewound && !condition_.flawed)
+        world_.note_state(node.applied, node.digest, node.id);
     if (node.snapshots_installed > 0) world_.reach(goal::installed);
     if (node.leader == node.id && node.problem.starts_with("no write has committed"))
         world_.reach(goal::no_commit);
-    if (node.role == "diverged" && node.id != world_.skewed && !world_.rewound)
+    if (node.role == "diverged" && node.id != world_.skewed && !world_.rewound &&
+        !condition_.flawed)
         violate("only a member that differs reports it", "says that it has diverged");
     if (world_.quota != 0 && node.quota_used_bytes > world_.quota_max()) {
         violate(
             "the state stays within the quota", "uses " + std::to_string(node.quota_used_bytes));
     }
+}
+
+void Conduct::check_promptness(std::uint64_t confirmed) const {
+    if (acknowledged_.size() < 4 * election_ticks || confirmed >= acknowledged_.front()) return;
+    violate(
+        "a ready member answers promptly",
+        "cannot answer beyond index " + std::to_string(confirmed) + ", although index " +
+            std::to_string(acknowledged_.front()) + " was acknowledged 4 election timeouts ago");
 }
 
 void Conduct::check_founding(

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <optional>
 #include <set>
@@ -35,6 +36,7 @@ struct Condition {
     bool clone = false;         // a copy of a running member; also `leftover`
     bool copied = false;        // a copy waits to be swapped in
     bool swapped = false;       // the server's directories have been replaced by copies
+    bool flawed = false;        // the running program is
     bool tampered = false;      // the operator has yet to deal with a deleted or replaced file
     std::uint64_t excused = 0;  // the run may have destroyed its entries up to this index
 };
@@ -62,6 +64,8 @@ class Conduct {
     void on_event(service::Event event);
     void on_log(LogLevel level, std::string_view text) const;
     void on_status(const wire::NodeStatus& node, const std::map<std::uint64_t, std::string>& peers);
+    /// For a member that is ready. Its replies, queries and snapshots wait for `confirmed`.
+    void check_promptness(std::uint64_t confirmed) const;
 
     /// The next snapshot may come later than "snapshotEntries" says.
     [[nodiscard]] bool abandoned_snapshot() const { return abandoned_; }
@@ -90,6 +94,7 @@ class Conduct {
     std::optional<std::uint64_t> stopping_since_{};
     std::vector<Pending> pending_{};
     std::uint64_t applied_ = 0;
+    std::deque<std::uint64_t> acknowledged_{}; // World::acknowledged at each of the last ticks
     std::pair<std::uint64_t, std::uint64_t> progress_{}; // term and commit index
     std::uint64_t progressed_ = 0; // the last tick at which a leader's entries did not wait
     bool abandoned_ = false;

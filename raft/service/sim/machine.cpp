@@ -24,14 +24,19 @@ void Machine::enter() {
 
 void Machine::step() {
     enter();
-    host_.advance(1);
+    const bool busy = host_.busy_steps > 0; // its clock has run ahead
+    if (busy) --host_.busy_steps;
+    if (!busy) host_.advance(1);
     if (++steps_ % steps_per_tick == 0) sockets_.tick();
     if (start_in_ > 0) --start_in_;
+    if (busy) return;
     if (!process_ && unit && !held && start_in_ == 0) start();
     if (process_) process_->step();
 }
 
 void Machine::start() {
+    if (world_.type_of) unit->machine = world_.type_of(program);
+    condition.flawed = program.flaw != Program::Flaw::none;
     drive().starting = true;
     const Result<void> opened =
         process_.emplace(world_, id_, sockets_, host_, condition, *unit).open();
@@ -62,7 +67,7 @@ void Machine::run_server() {
 
 void Machine::run() {
     enter();
-    for (bool again = true; again;) {
+    for (bool again = true; again && host_.busy_steps == 0;) {
         again = false;
         for (const auto& caller : callers_)
             if (caller->due(host_.now())) caller->run();
@@ -87,7 +92,8 @@ void Machine::on_exit(const Result<void>& result) {
     last_error_ = result.error().context;
     log_event(LogLevel::warn, "exited", {{"reason", last_error_}});
     const Errc code = result.error().code;
-    const bool may_refuse = condition.doomed || condition.leftover || condition.misconfigured;
+    const bool may_refuse = condition.doomed || condition.leftover || condition.misconfigured ||
+                            program.flaw == Program::Flaw::reply;
     if (may_refuse && code == Errc::refused) {
         turned_away = true;
         if (condition.doomed) world_.reach(goal::turned_away);
@@ -127,6 +133,7 @@ void Machine::clear() {
     host_.wipe();
     unit.reset();
     condition = {};
+    program = {};
     turned_away = held = false;
 }
 

@@ -24,6 +24,7 @@ class Machine {
     /// What the supervisor starts, and starts again whenever it has ended.
     std::optional<service::ServerOptions> unit{};
     Condition condition{};
+    Program program{};
     bool held = false;            // the supervisor starts nothing
     std::uint64_t dark_until = 0; // step; until then nothing arrives, not even to be refused
     /// The server has exited as refused.

@@ -9,8 +9,8 @@
 namespace promtact::service_sim {
 
 MachineClients::MachineClients(
-    const World& world, std::deque<Machine>& machines, MachineOracle& oracle,
-    const ErasedTest& test, std::uint64_t count)
+    World& world, std::deque<Machine>& machines, MachineOracle& oracle, const ErasedTest& test,
+    std::uint64_t count)
     : world_(world), oracle_(oracle), test_(test) {
     for (std::uint64_t n = 0; n < count; ++n) {
         Machine& machine = machines[n % machines.size()];
@@ -38,6 +38,11 @@ void MachineClients::request(std::uint64_t number, const std::function<bool(Node
         count(reply);
         if (!reply.ok()) return;
         const std::uint64_t applied = split_number(reply.value).number;
+        if (applied >= drift_unit) {
+            return world_.violate(
+                "no acknowledged result changes",
+                "a query shows a state in which earlier commands had another effect");
+        }
         seen_ = std::max<std::size_t>(seen_, applied);
         if (applied >= least) return;
         world_.violate(
@@ -59,7 +64,8 @@ void MachineClients::on_command(
             "a client gets the reply of its command", "command " + std::to_string(number));
     }
     seen_ = std::max(seen_, *place + 1);
-    last_write_ = std::max(last_write_, began);
+    world_.written_at = std::max(world_.written_at, began);
+    world_.acknowledged = std::max(world_.acknowledged, reply.index);
     world_.reach(goal::written);
 }
 

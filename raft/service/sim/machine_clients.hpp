@@ -21,29 +21,26 @@ class MachineClients {
   public:
     /// Lifetime: the arguments outlive it.
     MachineClients(
-        const World& world, std::deque<Machine>& machines, MachineOracle& oracle,
-        const ErasedTest& test, std::uint64_t count);
+        World& world, std::deque<Machine>& machines, MachineOracle& oracle, const ErasedTest& test,
+        std::uint64_t count);
 
     /// Draws request `number` and gives it to an idle client, if there is one.
     void request(std::uint64_t number, const std::function<bool(NodeId)>& runs);
     /// At the end of the run.
     void check_failed_commands() const;
 
-    /// The step in which the latest acknowledged command was sent.
-    [[nodiscard]] std::uint64_t last_write() const { return last_write_; }
     [[nodiscard]] sim::RequestsReport requests() const;
 
   private:
     void count(const client::Reply& reply);
     void on_command(std::uint64_t number, std::uint64_t began, const client::Reply& reply);
 
-    const World& world_;
+    World& world_;
     MachineOracle& oracle_;
     const ErasedTest& test_;
     std::vector<std::pair<NodeId, Caller*>> callers_{};
     std::vector<std::uint64_t> failed_{}; // commands
     std::size_t seen_ = 0;                // a client has seen the effect of so many commands
-    std::uint64_t last_write_ = 0;
     sim::RequestsReport counts_{};
     std::map<std::string, std::uint64_t> failures_{};
 };

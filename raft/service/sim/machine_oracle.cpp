@@ -11,6 +11,7 @@
 #include <promtact/sim/shifted_clocks.hpp>
 
 #include "machine/exceptions.hpp"
+#include "sim/machine.hpp"
 
 namespace promtact::service_sim {
 namespace {
@@ -89,13 +90,16 @@ Numbered split_number(std::string_view bytes) {
 /// depends on the host cannot change the rest of the trace.
 class MachineOracle::Watched final : public service::StateMachine {
   public:
-    Watched(MachineOracle& oracle, Instance inner, std::size_t applied)
-        : oracle_(oracle), inner_(std::move(inner)), applied_(applied) {}
+    Watched(MachineOracle& oracle, Instance inner, std::uint64_t applied, Program::Flaw flaw)
+        : oracle_(oracle), inner_(std::move(inner)), applied_(applied), flaw_(flaw) {}
 
     std::string apply(std::string_view bytes) override {
         Numbered command = split_number(bytes);
         command.bytes = oracle_.withdraw(command.bytes);
-        const std::size_t place = applied_++;
+        const std::size_t place = applied_++ % drift_unit;
+        const bool affected = command.number % 8 == 0;
+        if (affected && flaw_ == Program::Flaw::state) applied_ |= drift_unit;
+        running_machine().host().spend_apply_time();
         if (place == oracle_.history_.size()) oracle_.extend(command.number, command.bytes);
         if (oracle_.failed_) return {};
         const Exchange& first = oracle_.history_[place];
@@ -113,6 +117,7 @@ class MachineOracle::Watched final : public service::StateMachine {
                     " answers " + shown_bytes(command.bytes) + " with " + shown_bytes(reply) +
                     ", and another with " + shown_bytes(first.reply));
         }
+        if (affected && flaw_ == Program::Flaw::reply) reply += "?";
         return oracle_.failed_ ? std::string() : stand_in(reply, wire::value_bytes_max);
     }
     [[nodiscard]] std::string query(std::string_view query) const override {
@@ -132,13 +137,15 @@ class MachineOracle::Watched final : public service::StateMachine {
     }
     [[nodiscard]] std::unique_ptr<StateMachine> copy() const override {
         Instance copied = inner_->copy();
-        return copied ? std::make_unique<Watched>(oracle_, std::move(copied), applied_) : nullptr;
+        return copied ? std::make_unique<Watched>(oracle_, std::move(copied), applied_, flaw_)
+                      : nullptr;
     }
 
   private:
     MachineOracle& oracle_;
     Instance inner_;
-    std::size_t applied_;
+    std::uint64_t applied_;
+    Program::Flaw flaw_;
     bool restored_ = false;
 };
 
@@ -146,13 +153,14 @@ MachineOracle::MachineOracle(
     const World& world, const service::MachineType& type, const ErasedTest& test)
     : world_(world), type_(type), test_(test), draws_(world.seed, Draws::Stream::oracle) {}
 
-service::MachineType MachineOracle::watched_type() {
-    const auto make = [this]() -> Instance {
+service::MachineType MachineOracle::watched_type(Program program) {
+    const auto make = [this, program]() -> Instance {
         if (!reference_) begin();
         Instance inner = type_.make();
-        return inner ? std::make_unique<Watched>(*this, std::move(inner), 0) : nullptr;
+        return inner ? std::make_unique<Watched>(*this, std::move(inner), 0, program.flaw)
+                     : nullptr;
     };
-    return {type_.name, make};
+    return {type_.name, make, std::to_string(program.build)};
 }
 
 std::string MachineOracle::deposit(std::string bytes, std::size_t limit) {

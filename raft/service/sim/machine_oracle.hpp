@@ -34,6 +34,8 @@ struct Numbered {
     std::string_view bytes{};
 };
 Numbered split_number(std::string_view bytes);
+/// A program with Flaw::state sets this bit in the number of commands applied.
+inline constexpr std::uint64_t drift_unit = std::uint64_t{1} << 32;
 
 class MachineOracle {
   public:
@@ -41,7 +43,7 @@ class MachineOracle {
     MachineOracle(const World& world, const service::MachineType& type, const ErasedTest& test);
 
     /// The type for the simulated servers, whose instances report here.
-    service::MachineType watched_type();
+    service::MachineType watched_type(Program program = {});
     /// A new command, as it travels.
     std::string draw_command(Random& random);
     /// Asks the oracle's own instances, which must agree.

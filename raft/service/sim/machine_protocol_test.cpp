@@ -12,9 +12,12 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <promtact/scenario/read_scenario.hpp>
 #include <promtact/service_sim/machine_protocol.hpp>
 #include <promtact/sim/run.hpp>
 #include <promtact/sim/strategy.hpp>
+
+#include "test_paths.hpp"
 
 namespace promtact::service_sim::machine_protocol_test {
 
@@ -174,6 +177,24 @@ TEST(MachineProtocol, ACorrectMachinePassesUnderDrawnIncidents) {
     for (const char* goal :
          {"a command changes the state", "a snapshot is installed",
           "a retry gets the stored answer", "a backup is taken", "a new member is promoted"})
+        EXPECT_GT(reached[goal], 0U) << goal;
+}
+
+TEST(MachineProtocol, UpgradesChangeNoResultAndLeaveAMajorityServing) {
+    const sim::Protocol protocol = protocol_with(Bug::none, true);
+    const Scenario scenario =
+        *scenario::load_scenario(test_source_path("raft/service/testdata/upgrades.json"));
+    std::map<std::string, std::uint64_t> reached;
+    for (std::uint64_t seed = 1; seed <= 24; ++seed) {
+        const sim::RunReport report = sim::run_case(
+            protocol,
+            sim::plan({.kind = sim::StrategyKind::swarm, .faults = 1}, scenario, protocol, seed));
+        EXPECT_FALSE(report.stop) << "seed " << seed << ": " << report.text;
+        for (const auto& goal : report.goals)
+            reached[goal.sentence] += goal.times;
+    }
+    for (const char* goal :
+         {"a member goes back from a flawed program", "a state that differs is replaced"})
         EXPECT_GT(reached[goal], 0U) << goal;
 }
 

@@ -41,7 +41,41 @@ class Incidents {
         }
     }
 
+    /// Only an application has these.
+    void add_upgrades(std::uint64_t most) {
+        for (std::uint64_t left = draws_.between(1, most); left > 0; --left) {
+            const std::uint64_t at = draws_.between(1, last_ - 1);
+            const std::uint64_t kind = draws_.between(0, 5);
+            if (kind == 0) {
+                cut_off(at, std::min(last_, at + draws_.between(1, 16 * election_steps)));
+            } else {
+                operate(kind == 1 ? "slowApply" : "upgrade", at);
+            }
+        }
+        if (draws_.one_in(2)) operate("stopOne", last_ - 1 - draws_.between(0, (last_ - 2) / 8));
+    }
+
   private:
+    /// One machine loses its links to all others but one.
+    void cut_off(std::uint64_t at, std::uint64_t end) {
+        const auto draw = [this] {
+            return NodeId(static_cast<std::uint32_t>(draws_.between(1, scenario_.nodes)));
+        };
+        const NodeId machine = draw();
+        const NodeId kept = draw();
+        std::vector<NodeId> others;
+        for (std::uint32_t id = 1; id <= scenario_.nodes; ++id)
+            if (NodeId(id) != machine && NodeId(id) != kept) others.emplace_back(id);
+        if (others.empty()) return;
+        scenario_.faults.push_back(
+            {FaultKind::split,
+             Step(at),
+             Step(end),
+             {machine},
+             others,
+             default_params(FaultKind::split)});
+    }
+
     void add_accident_kinds(std::vector<std::string_view>& kinds) {
         for (const char* kind :
              {"cutAnywhere",     "cutSnapshot",   "cutStart",   "deleteDirectory", "deleteSegment",
@@ -151,7 +185,10 @@ void add_incidents(sim::Case& run, std::uint64_t most) {
     if (scenario.drop.value > timely_loss_ppm) scenario.drop.value %= timely_loss_ppm + 1;
     // An audit comes on top of the run, so the incidents can last as long as swarm's own faults.
     const bool audit = sim::setting_of(scenario, "audit", 0) != 0;
-    Incidents(scenario, scenario.steps * (audit ? 4 : 3) / 5).add(most);
+    Incidents incidents(scenario, scenario.steps * (audit ? 4 : 3) / 5);
+    incidents.add(most);
+    if (const std::uint64_t upgrades = sim::setting_of(scenario, "upgrades", 0); upgrades != 0)
+        incidents.add_upgrades(upgrades);
     if (audit) scenario.steps += Audit::steps_max;
     scenario.steps += Rewind::steps_max(sim::setting_of(scenario, "rewinds", 0));
 }

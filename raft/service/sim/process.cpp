@@ -109,12 +109,14 @@ void Process::step() {
     status_ = node_->status();
     if (!status_.ready) status_.problem = node_->why_not_ready();
     conduct_.on_status(status_, peers);
+    if (options_.machine.make && status_.ready && steps_ % election_steps == 1)
+        conduct_.check_promptness(metric(node_->metrics(), "confirmed_index"));
 }
 
 bool Process::run() {
     if (!woken_) return false;
     // A replica that never rests goes on in the next step, as it would after the next poll.
-    for (int turns = 0; turns < 64 && woken_; ++turns) {
+    for (int turns = 0; turns < 64 && woken_ && host_.busy_steps == 0; ++turns) {
         shut_out_unopposed_clones();
         woken_ = node_->turn();
         flush();

@@ -84,6 +84,7 @@ World world_of(const Scenario& scenario, std::optional<MachineOracle>& oracle) {
     World world = world_of(scenario);
     if (!oracle) return world;
     world.machine_type = oracle->watched_type();
+    world.type_of = [&oracle](Program program) { return oracle->watched_type(program); };
     world.keys = world.clients = 0;
     world.reply_lost_every = sim::setting_of(scenario, "replyLostEvery", 32);
     return world;
@@ -163,7 +164,7 @@ class Site {
     }
     Machine& at(NodeId id) { return *by_id_[id.value() - 1]; }
     [[nodiscard]] bool recovered() const {
-        const std::uint64_t written = clients_ ? clients_->last_write() : users_.last_write();
+        const std::uint64_t written = clients_ ? world_.written_at : users_.last_write();
         return written >= world_.calm && admin_.unfinished().empty();
     }
     /// The clients have stopped for the last part of the run.
@@ -214,7 +215,11 @@ void Site::attach(SiteEngine& run) {
     world_.runs_clone = [this](NodeId id) { return at(id).condition.clone; };
     world_.note_state = std::bind_front(&Site::note_state, this);
     run.goals().declare(std::string(goal::written));
-    if (oracle_) run.goals().declare(std::string(goal::state_changed));
+    if (oracle_) {
+        run.goals().declare(std::string(goal::state_changed));
+        for (const std::string_view name : {goal::upgraded, goal::went_back, goal::state_replaced})
+            run.goals().declare(std::string(name), true);
+    }
     for (const std::string_view name :
          {goal::duplicate,     goal::no_effect,     goal::expired,      goal::backup,
           goal::installed,     goal::promoted,      goal::removed,      goal::turned_away,
@@ -371,10 +376,12 @@ sim::Protocol machine_protocol(service::MachineType type, ErasedTest test) {
     parts.settings = {{"voters", 1, 9},    {"founders", 1, 9},
                       {"clients", 1, 64},  {"diskSteps", 0, 10},
                       {"nemesis", 0, 100}, {"snapshotEntries", 1, 1'000'000},
-                      {"log", 0, 1},       {"replyLostEvery", 0, 1'000'000}};
+                      {"log", 0, 1},       {"replyLostEvery", 0, 1'000'000},
+                      {"upgrades", 0, 100}};
     // The other operations discard acknowledged commands, or test only the service's own files.
-    parts.words = {"backup",  "cutAnywhere", "cutSnapshot", "cutStart", "kill", "lag",
-                   "replace", "settime",     "stop",        "transfer", "wipe"};
+    parts.words = {"backup", "cutAnywhere", "cutSnapshot", "cutStart", "kill",
+                   "lag",    "replace",     "settime",     "stop",     "transfer",
+                   "wipe",   "upgrade",     "slowApply",   "stopOne"};
     sim::Protocol result = sim::protocol<Site>(subject->type.name, parts);
     result.nemesis = [words = parts.words](sim::Case& run, std::uint64_t most) {
         add_incidents(run, most);

@@ -88,6 +88,12 @@ SimHost::SimHost(const World& world, NodeId machine)
     if (world.quota != 0) quota = draws_.between(world.quota, world.quota_max());
 }
 
+void SimHost::spend_apply_time() {
+    if (world_.now() + busy_steps + apply_steps >= slow_until) return;
+    busy_steps += apply_steps;
+    advance(apply_steps);
+}
+
 void SimHost::wipe() {
     cramped = lost_snapshot_volume = copied = false;
     files_.clear();

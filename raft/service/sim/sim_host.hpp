@@ -40,6 +40,12 @@ class SimHost final : public service::Host {
     /// Snapshot calls that begin within `steps` return only after that time.
     void stall_jobs(std::uint64_t steps) { stalled_until_ = now_ + world_.steps(steps); }
 
+    /// The application applies a command, which takes `apply_steps` until the step `slow_until`.
+    void spend_apply_time();
+
+    std::uint64_t apply_steps = 0;
+    std::uint64_t slow_until = 0;
+    std::uint64_t busy_steps = 0; // for which the server still computes
     std::uint64_t quota = 0;
     bool cramped = false;              // it has room for no key at all, until it is wiped
     bool lost_snapshot_volume = false; // snapshots/ cannot be made again, until it is wiped
@@ -76,10 +82,6 @@ class SimHost final : public service::Host {
     Result<void> write_file(const std::string& path, std::string_view text) override;
     service::PendingWrite
     overwrite(const std::string& path, std::uint64_t offset, std::string bytes) override;
-    Result<void>
-    write_unsynced(const std::string& path, std::uint64_t offset, std::string_view bytes) override {
-        return *overwrite(path, offset, std::string(bytes))(true);
-    }
     [[nodiscard]] bool is_linked(const std::string& path) const override {
         return drive_.is_linked(path);
     }

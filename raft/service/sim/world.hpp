@@ -93,6 +93,17 @@ class Draws {
     std::uint64_t next_ = 0;
 };
 
+/// A version of the application, for the operation `upgrade`.
+struct Program {
+    enum class Flaw : std::uint8_t {
+        none,
+        reply, // it words the replies to some commands differently
+        state, // some commands have another effect, which only queries and snapshots show
+    };
+    std::uint64_t build = 0;
+    Flaw flaw = Flaw::none;
+};
+
 struct World {
     std::uint64_t seed = 0;
     Time step{};
@@ -110,6 +121,7 @@ struct World {
     bool audit = false;
     std::uint64_t rewinds = 0;
     service::MachineType machine_type{};
+    std::function<service::MachineType(Program)> type_of{}; // only for an application
 
     bool varied = false; // the following are drawn, and there are probes and large values
     std::uint32_t sector_bytes = 512;
@@ -127,6 +139,9 @@ struct World {
     std::uint64_t calm = ~std::uint64_t{0}; // the step in which the last fault and operation end
     std::map<std::uint64_t, wire::Member> addresses{}; // of all members that this cluster has had
     std::uint64_t skewed = 0;       // a member whose digests seem to differ from the others'
+    bool flawed = false;            // some member has run a program with a flaw
+    std::uint64_t acknowledged = 0; // the highest index of a command whose reply a client has
+    std::uint64_t written_at = 0;   // the step in which the latest acknowledged command was sent
     std::uint64_t ambush_until = 0; // step; until then on_chunk() is called
     bool rewound = false; // acknowledged writes may be lost, and Rewind checks the histories
 
@@ -182,6 +197,9 @@ inline constexpr std::string_view failed_call = "a call on a snapshot file fails
 inline constexpr std::string_view several = "several members are damaged at once";
 inline constexpr std::string_view rolled_back = "a member learns that it was rolled back";
 inline constexpr std::string_view tidied = "a segment without data is deleted, linked or replaced";
+inline constexpr std::string_view upgraded = "a member is upgraded";
+inline constexpr std::string_view went_back = "a member goes back from a flawed program";
+inline constexpr std::string_view state_replaced = "a state that differs is replaced";
 inline constexpr std::string_view audited = "the audit is complete";
 inline constexpr std::string_view rewound_serves = "a rewound cluster serves";
 inline constexpr std::string_view rewound_forks = "a rewound cluster stops one of two histories";

@@ -31,11 +31,14 @@ struct Gate {
     }
 };
 
+constexpr std::size_t padding_bytes = 30 << 20;
+
 struct Controls {
     Gate copy{};
     Gate snapshot{};
     Gate restore{};
     Gate query{};
+    std::atomic<bool> padded = false; // so large that no routine check meets a closed gate
     std::atomic<bool> corrected = false;
     std::atomic<bool> snapshot_throws = false;
     std::atomic<bool> restore_throws = false;
@@ -63,12 +66,12 @@ class Tape {
     [[nodiscard]] std::string snapshot() const {
         controls_->snapshot.pass();
         if (controls_->snapshot_throws) throw std::runtime_error("cannot serialise");
-        return text_;
+        return controls_->padded ? text_ + std::string(padding_bytes, ' ') : text_;
     }
     void restore(std::string_view snapshot) {
         controls_->restore.pass();
         if (controls_->restore_throws) throw std::runtime_error("cannot parse");
-        text_ = snapshot;
+        text_ = snapshot.substr(0, snapshot.size() - (controls_->padded ? padding_bytes : 0));
     }
 
   private:
@@ -134,9 +137,11 @@ TEST_F(ServiceMachine, ARetryGetsTheStoredReplyAcrossASnapshotAndARestart) {
 
 TEST_F(ServiceMachine, ALeaderReplicatesDuringItsCopyAndServesDuringItsSnapshot) {
     keep_the_leader();
+    controls.padded = true;
     launch(3);
     lead(1);
     ASSERT_TRUE(user().command("a").ok());
+    ASSERT_TRUE(eventually([&] { return status().quota_used_bytes > 0; })); // the first check
     const std::uint64_t term = status().term;
     controls.copy.closed = controls.snapshot.closed = true;
     auto backup = back_up("backup");
@@ -165,6 +170,7 @@ TEST_F(ServiceMachine, ALeaderReplicatesDuringItsCopyAndServesDuringItsSnapshot)
 TEST_F(ServiceMachine, AMachineWithoutACopyWaitsForItsSnapshot) {
     machine = machine_type<UncopyableTape>("tape", &controls);
     file.request_timeout = 500ms;
+    controls.padded = true;
     launch();
     ASSERT_TRUE(user().command("a").ok());
     controls.snapshot.closed = true;
