@@ -85,6 +85,7 @@ void PortProgram::prepare(std::uint32_t slot, const promtact_rule& rule) noexcep
     SharedWord(table().limiting).fetch_and(~bit);
     if (rule.reach == PROMTACT_REACH_LIMIT) SharedWord(table().limiting).fetch_or(bit);
     SharedWord(table().fired[slot]).store(0);
+    SharedWord(table().seen[slot]).store(0);
     table().rules[slot] = rule;
     std::ranges::fill(table().bursts[slot], 0);
     catch_up_bursts(slot);
@@ -131,6 +132,11 @@ bool PortProgram::only_refused(std::uint16_t port) const noexcept {
 std::uint64_t PortProgram::fired(std::uint32_t slot) const noexcept {
     PROMTACT_ASSERT(slot < PROMTACT_PORT_RULES);
     return SharedWord(table().fired[slot]).load();
+}
+
+std::uint64_t PortProgram::seen(std::uint32_t slot) const noexcept {
+    PROMTACT_ASSERT(slot < PROMTACT_PORT_RULES);
+    return SharedWord(table().seen[slot]).load();
 }
 
 bool PortProgram::hit_port(

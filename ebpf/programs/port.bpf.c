@@ -157,6 +157,7 @@ __noinline int rule_hits(struct __sk_buff* skb, __u64 rules, __u64 slot, __u64 l
     }
     if (rule->reach == PROMTACT_REACH_DATA) return has_data(skb) != 0;
     if (rule->reach != PROMTACT_REACH_BY_KIND) return 1;
+    __sync_fetch_and_add(&table.seen[slot % PROMTACT_PORT_RULES], 1);
     switch (rule->kind) {
     case PROMTACT_RULE_FLAP:
         return (bpf_ktime_get_ns() - rule->origin_ns) % rule->cycle_ns >= rule->up_ns;

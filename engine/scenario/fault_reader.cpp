@@ -88,7 +88,8 @@ class FaultReader {
         fault_.kind = FaultKind::link;
         fault_.a = {clients_host};
         object_.optional_u64("start", 0, 0);
-        for (const std::string_view name : {"mode", "request", "bytes"})
+        for (const std::string_view name :
+             {"mode", "command", "occurrence", "afterBegin", "request", "bytes"})
             object_.any(name);
         object_.finish();
         return fault_;

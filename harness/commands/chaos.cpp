@@ -55,9 +55,11 @@ is returned. Without a scenario there is one link, from host 192.0.2.1 to peer 1
 Guides: docs/chaos/guide.md, docs/chaos/search.md, docs/simulate/guide.md
 
 verbs:
-  set   put a network fault in force on a running link or cluster (docs/chaos/link.md)
-  heal  end its network faults
-  peer  run a command at the far end of a link
+  set    put a network fault in force on a running link or cluster (docs/chaos/link.md)
+  heal   end its network faults
+  peer   run a command at the far end of a link
+  begin  mark where a search may begin to break a test's connections
+  end    mark where it must stop
 
 exit codes:
   0    pass

@@ -21,7 +21,7 @@ ChaosSearchFlags::ChaosSearchFlags(FlagSet& flags) : flags_(flags) {
     flags.flag("no-feedback", no_feedback_, "search: aim no fault at what earlier runs showed");
     flags.text(
         "weights,kinds=LIST", kinds_,
-        "search: the kinds to draw, such as crash=5,pause,split, or uniform");
+        "search: the kinds to draw, such as crash=5,pause or uniform; power=0: all but that");
     flags.text(
         "shard=I/N", shard_, "search: run part I/N; auto or auto/N asks MPI, Slurm or Kubernetes");
     flags.text(

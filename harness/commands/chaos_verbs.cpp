@@ -91,6 +91,18 @@ int change(bool heal, std::span<const std::string> arguments) {
     return 0;
 }
 
+int mark(bool begin, std::span<const std::string> arguments) {
+    FlagSet flags(
+        begin ? "promtact chaos begin" : "promtact chaos end",
+        begin ? "From a test: a search may break the connections at the requests that follow."
+              : "From a test: a search spares the requests that follow.");
+    flags.footer(
+        "Outside of a search and its reruns, it does nothing.\nGuide: docs/chaos/link.md\n");
+    if (const auto exit = flags.parse(arguments)) return *exit;
+    const Result<void> marked = chaos::mark_faults(begin);
+    return marked ? 0 : fail(marked.error());
+}
+
 // The process becomes the command, so that its caller can signal it and wait for it.
 int peer(std::span<const std::string> arguments) {
     std::uint64_t run = 0;
@@ -121,6 +133,8 @@ std::optional<int> run_chaos_verb(std::span<const std::string> arguments) {
     if (arguments.empty()) return std::nullopt;
     const std::string& verb = arguments[0];
     if (verb == "peer") return chaos_verbs::peer(arguments.subspan(1));
+    if (verb == "begin" || verb == "end")
+        return chaos_verbs::mark(verb == "begin", arguments.subspan(1));
     if (verb != "set" && verb != "heal") return std::nullopt;
     return chaos_verbs::change(verb == "heal", arguments.subspan(1));
 }

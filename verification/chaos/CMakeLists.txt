@@ -25,9 +25,10 @@ promtact_library(chaos UNIT verification/chaos
           faults/actions.cpp faults/connections.cpp faults/cue.cpp faults/event_shapes.cpp faults/events.cpp
           nodes/call_holder.cpp nodes/file_call.cpp nodes/tracers.cpp faults/call_traps.cpp
           faults/file_watch.cpp faults/nemesis.cpp faults/probe_files.cpp faults/requests.cpp faults/segment.cpp
+          faults/request_command.cpp
           verdict/actions_report.cpp verdict/causes.cpp verdict/coverage.cpp verdict/findings.cpp
           verdict/lost_writes.cpp verdict/read_back.cpp verdict/report.cpp verdict/workload_check.cpp
-          verdict/outside.cpp verdict/symptoms.cpp verdict/workload_coverage.cpp
+          verdict/outside.cpp verdict/summary_lines.cpp verdict/symptoms.cpp verdict/workload_coverage.cpp
           nodes/cpu_delay.cpp nodes/exit_words.cpp nodes/log_record.cpp plan/properties_plan.cpp
           deployment/cpu_limits.cpp deployment/leaders.cpp deployment/names.cpp deployment/roles.cpp
           deployment/zone.cpp plan/details_plan.cpp plan/roles_plan.cpp verdict/deployment_report.cpp
@@ -50,6 +51,7 @@ promtact_test(chaos
   FILES plan/plan_test.cpp plan/settings_test.cpp
         nodes/cpu_delay_test.cpp nodes/exits_test.cpp
         faults/call_traps_test.cpp faults/cue_test.cpp faults/probe_files_test.cpp
+        faults/request_command_test.cpp
         deployment/deployment_test.cpp
         tests/log_workload_test.cpp tests/recovery_test.cpp
         verdict/causes_test.cpp verdict/lost_writes_test.cpp verdict/outage_test.cpp verdict/violations_test.cpp
@@ -79,6 +81,8 @@ promtact_script_test(ChaosTracing.Command KERNEL TIMEOUT 900 LABELS kernel chaos
   COMMAND python3 -B verification/chaos/tests/tracing_test.py "$<TARGET_FILE:promtact>")
 promtact_script_test(ChaosVerdicts.Command KERNEL TIMEOUT 900 LABELS kernel chaos
   COMMAND python3 -B verification/chaos/tests/verdicts_test.py "$<TARGET_FILE:promtact>")
+promtact_script_test(ChaosExposure.Command KERNEL TIMEOUT 900 LABELS kernel chaos
+  COMMAND python3 -B verification/chaos/tests/exposure_test.py "$<TARGET_FILE:promtact>")
 promtact_script_test(ChaosPhases.Command KERNEL LABELS kernel chaos
   COMMAND python3 -B verification/chaos/tests/phases_test.py "$<TARGET_FILE:promtact>")
 promtact_script_test(ChaosProperties.Command KERNEL TIMEOUT 900 LABELS kernel chaos

@@ -92,7 +92,10 @@ bool Driver::take_served_turn(Worker& worker, std::size_t turn) {
 // On the node of the connection in use.
 bool Driver::has_given_up(const Worker& worker) {
     const std::lock_guard lock(mutex_);
-    return given_up_.contains(worker.connections[worker.turn].node);
+    const std::uint32_t node = worker.connections[worker.turn].node;
+    if (!given_up_.contains(node) && !refuses_reads(node)) return false;
+    skipped_.insert(node);
+    return true;
 }
 
 void Driver::finish() {
@@ -194,9 +197,7 @@ Result<void> Driver::work(Worker& worker) {
         stop_waiting(worker);
         return {};
     }
-    rendezvous(worker);
-    PROMTACT_TRY(read_back(worker));
-    rendezvous(worker);
+    PROMTACT_TRY(read_back_until_complete(worker));
     return prove_recovery(worker);
 }
 
@@ -216,8 +217,14 @@ void Driver::rendezvous(Worker& worker) {
         return;
     }
     if (meetings_++ == 0) read_back_ns_ = now_ns();
-    for (Worker& one : workers_)
+    bool all_skipped = leader_only_;
+    for (Worker& one : workers_) {
         one.idle = false;
+        for (const Connection& connection : one.connections)
+            all_skipped = all_skipped && skipped_.contains(connection.node);
+    }
+    all_skipped_ = all_skipped;
+    skipped_.clear();
     phase_changed_.notify_all();
 }
 
@@ -340,6 +347,7 @@ Result<bool> Driver::perform(Worker& worker, Operation operation) {
         worker.writable.insert(worker.turn);
     const std::lock_guard lock(mutex_);
     worker.last_error = recorded.error;
+    note_answer(connection.node, recorded, recorded.function != Function::read);
     if (read_back_ns_ != UINT64_MAX) return recorded.completed();
     if (recorded.function != Function::read) {
         written_.try_emplace(recorded.key, recorded.begin_ns);
@@ -363,7 +371,7 @@ Result<void> Driver::observe(Client& client, std::uint32_t node) {
     for (; phase_ != Phase::stopped; sleep(phase_, observe_interval_ns)) {
         PROMTACT_TRY(client.prepare());
         const std::uint64_t asked = steady_ns(std::chrono::steady_clock::now());
-        PROMTACT_TRY_ASSIGN(const auto term, client.leader_term());
+        PROMTACT_TRY_ASSIGN(const auto term, ask_status(client, node));
         const std::lock_guard lock(mutex_);
         if (term) {
             claims_.try_emplace(node, Claim{0, ++claims_seen_, node}).first->second.term = *term;

@@ -46,6 +46,7 @@ Result<void> Driver::send(Worker& worker, Call call) {
     if (sent.ok() && sent.updates()) worker.writable.insert(worker.turn);
     const std::lock_guard lock(mutex_);
     worker.last_error = sent.record.error;
+    note_answer(connection.node, sent.record, sent.updates());
     if (log_) log_->observe(sent);
     return invoked;
 }
@@ -61,19 +62,20 @@ Result<bool> Driver::send_until_answered(Worker& worker, const Call& call) {
 }
 
 Result<void> Driver::warm_up_calls(Worker& worker) {
-    if (has_given_up(worker)) return {};
     const bool bank = generator_->spec().type == Type::bank;
-    if (bank && !worker.mix.read_only && !setup_claimed_.exchange(true))
-        PROMTACT_TRY(send_until_answered(worker, {.action = Action::setup}));
-    for (;;) {
-        PROMTACT_TRY_ASSIGN(const bool answered, send_until_answered(worker, generator_->probe()));
-        if (!answered || generator_->is_initial(worker.calls.back())) break;
-        if (!bank) return Error{Errc::exists, 0, "found data; the cluster must start empty"};
-        {
-            const std::lock_guard lock(mutex_);
-            worker.last_error = "the balances are not those of \"setup\"";
+    for (; phase_ != Phase::stopped && !has_given_up(worker);
+         sleep(Phase::warming_up, call_pause_ns)) {
+        if (bank && !worker.mix.read_only && !setup_claimed_.exchange(true)) {
+            // A follower that refuses it leaves it to a client of the leader.
+            PROMTACT_TRY_ASSIGN(
+                setup_claimed_, send_until_answered(worker, {.action = Action::setup}));
         }
-        sleep(Phase::warming_up, call_pause_ns);
+        PROMTACT_TRY(send(worker, generator_->probe()));
+        if (!worker.calls.back().record.completed()) continue;
+        if (generator_->is_initial(worker.calls.back())) break;
+        if (!bank) return Error{Errc::exists, 0, "found data; the cluster must start empty"};
+        const std::lock_guard lock(mutex_);
+        worker.last_error = "the balances are not those of \"setup\"";
     }
     return {};
 }
@@ -206,9 +208,7 @@ Result<void> Driver::work_on_calls(Worker& worker) {
     }
     // A node that has just recovered may keep its old entries and drop every new one.
     if (log_) PROMTACT_TRY(update_through_each_node(worker));
-    rendezvous(worker);
-    PROMTACT_TRY(read_back_calls(worker));
-    rendezvous(worker);
+    PROMTACT_TRY(read_back_until_complete(worker));
     if (generator_->spec().type == Type::lock) PROMTACT_TRY(contest_locks(worker));
     return prove_recovery(worker);
 }

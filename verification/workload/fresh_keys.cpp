@@ -133,12 +133,15 @@ Result<void>
 Driver::try_fresh_keys(std::chrono::nanoseconds patience, const std::function<bool()>& go_on) {
     PROMTACT_ASSERT(phase_ == Phase::warming_up);
     PROMTACT_ASSERT(waiting_for().empty());
-    const auto worker = std::ranges::find_if(workers_, [this](Worker& one) {
-        return one.mix.checks_fresh_keys && take_served_turn(one, 0);
-    });
-    if (worker == workers_.end()) return {};
-    return KeyTrial(*worker->connections[worker->turn].client, patience, go_on)
-        .run(worker->mix.keys);
+    for (Worker& worker : workers_) {
+        for (std::size_t turn = 0; turn < worker.connections.size(); ++turn) {
+            if (!worker.mix.checks_fresh_keys || !take_served_turn(worker, turn)) break;
+            const Connection& connection = worker.connections[worker.turn];
+            if (!refuses_updates(connection.node))
+                return KeyTrial(*connection.client, patience, go_on).run(worker.mix.keys);
+        }
+    }
+    return {};
 }
 
 bool Driver::is_trial_value(std::string_view value) {

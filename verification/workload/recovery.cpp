@@ -151,7 +151,9 @@ Result<void> Driver::update_through_node(Worker& worker, bool& updated) {
             updated = true;
             ++completed_;
         }
-        if (taken || !worker.writable.contains(worker.turn)) break;
+        const bool excused = !taken && refuses_updates(node);
+        updated |= excused;
+        if (taken || excused || !worker.writable.contains(worker.turn)) break;
         sleep(Phase::finishing, recovery_pause_ns_);
     }
     return {};

@@ -152,6 +152,7 @@ struct Network::State {
         bool relayed = false;
         std::uint64_t fired = 0; // once the slot is gone
         HostLinks cut{};         // likewise
+        bool met = false;        // likewise
     };
 
     State(NetworkOptions wanted, netns::Fabric built)
@@ -302,7 +303,9 @@ Network::State::add_rule(const Network& network, std::uint32_t id, const Fault& 
     free_slots.pop_front();
     if (const auto previous = std::exchange(owners[slot], id)) {
         started[*previous] = {
-            .fired = network.fired(*previous), .cut = network.cut_links(*previous)};
+            .fired = network.fired(*previous),
+            .cut = network.cut_links(*previous),
+            .met = network.met_packet(*previous)};
     }
     started[id] = {.slot = slot, .relayed = relayed};
 
@@ -352,6 +355,13 @@ std::uint64_t Network::fired(std::uint32_t id) const {
     const State::Started& fault = found->second;
     if (!fault.slot) return fault.fired;
     return fault.relayed ? state_->relay->fired(*fault.slot) : state_->program->fired(*fault.slot);
+}
+
+bool Network::met_packet(std::uint32_t id) const {
+    const auto found = state_->started.find(id);
+    if (found == state_->started.end()) return false;
+    const State::Started& fault = found->second;
+    return fault.slot ? fired(id) > 0 || state_->program->seen(*fault.slot) > 0 : fault.met;
 }
 
 HostLinks Network::cut_links(std::uint32_t id) const {

@@ -8,6 +8,7 @@
 #include <fmt/core.h>
 
 #include "relay_internal.hpp"
+#include "request_command_internal.hpp"
 #include "requests_internal.hpp"
 
 namespace promtact::chaos {
@@ -15,6 +16,8 @@ namespace requests {
 namespace {
 
 constexpr std::uint64_t listed_max = 100'000;
+// The server's retransmissions double their distance, so the next one comes within 64 s.
+constexpr std::uint64_t late_ns_max = 32'000'000'000;
 
 // Sequence numbers wrap.
 std::int64_t beyond(std::uint32_t later, std::uint32_t earlier) {
@@ -25,24 +28,6 @@ std::uint32_t end_of(const Segment& segment) {
     return segment.sequence() + static_cast<std::uint32_t>(segment.payload().size());
 }
 
-// Redis, HTTP and SQL name the command so. Nothing else is kept, since it may be a password.
-std::string verb_of(std::span<const std::byte> payload) {
-    constexpr std::size_t start_max = 10;
-    constexpr std::string_view capitals = "ABCDEFGHIJKLMNOPQRSTUVWXYZ";
-    const std::string_view head(
-        reinterpret_cast<const char*>(payload.data()), std::min<std::size_t>(payload.size(), 24));
-    for (std::size_t at = head.find_first_of(capitals), end = 0; at <= start_max;
-         at = head.find_first_of(capitals, end)) {
-        end = head.find_first_not_of(capitals, at);
-        if (end == head.npos) break;
-        if (end - at >= 3) {
-            return std::string(
-                head[end] == ' ' || head[end] == '\r' ? head.substr(at, end - at) : "");
-        }
-    }
-    return {};
-}
-
 } // namespace
 } // namespace requests
 
@@ -50,38 +35,66 @@ std::string TestRequest::name() const {
     if (bytes == 0)
         return fmt::format("request {} (opens connection {} to port {})", number, connection, port);
     return fmt::format(
-        "request {} ({}on connection {} to port {})", number, verb.empty() ? "" : verb + " ",
+        "request {} ({}on connection {} to port {})", number, command.empty() ? "" : command + " ",
         connection, port);
 }
 
-RequestWatch::RequestWatch(const Plan& plan) : plan_(plan) {
+RequestWatch::RequestWatch(const Plan& plan)
+    : plan_(plan),
+      fault_(plan.connection_faults.empty() ? nullptr : &plan.connection_faults.begin()->second),
+      counting_(fault_ == nullptr || !fault_->after_begin) {
     PROMTACT_ASSERT(plan.connection_faults.size() <= 1);
 }
 
-Result<void> RequestWatch::start(Network& network, const Fault& links) {
+Result<void> RequestWatch::start(Network& network, const Fault& links, std::uint32_t test_host) {
+    PROMTACT_TRY(marks_.listen_for_marks(network.fabric().host(test_host)));
     network_ = &network;
     return network.inspect(links, [this](Frame& frame) { return see(frame); });
 }
 
 void RequestWatch::stop() {
     if (network_ != nullptr) std::exchange(network_, nullptr)->stop_inspecting();
+    marks_ = {};
+}
+
+void RequestWatch::serve_marks(std::chrono::milliseconds wait) {
+    marks_.serve(wait, [this](const live::Request& request) -> Result<live::Answer> {
+        const std::lock_guard lock(mutex_);
+        counting_ = request.verb == live::Verb::begin;
+        if (!std::exchange(marked_, true) && counting_) { // all so far belongs to the fixtures
+            after_begin_ = true;
+            requests_.clear();
+            occurrences_.clear();
+        }
+        for (auto& [ends, flow] : flows_) {
+            if (!counting_) flow.withheld.reset();
+            flow.request.occurrence = 0;
+        }
+        return live::Answer{};
+    });
 }
 
 bool RequestWatch::fires(ConnectionMode mode, const Flow& flow) {
-    if (hit_ || plan_.connection_faults.empty()) return false;
-    const ConnectionFault& fault = plan_.connection_faults.begin()->second;
-    if (fault.mode != mode || flow.request.number < fault.request) return false;
-    if (mode == ConnectionMode::truncated_reply && flow.request.reply_bytes <= fault.bytes)
+    const TestRequest& request = flow.request;
+    if (hit_ || fault_ == nullptr || fault_->mode != mode || request.occurrence == 0) return false;
+    const bool aimed = fault_->command ? request.command == *fault_->command &&
+                                             request.occurrence == fault_->request
+                                       : request.number >= fault_->request;
+    if (!aimed || (mode == ConnectionMode::truncated_reply && request.reply_bytes <= fault_->bytes))
         return false;
-    hit_ = flow.request;
+    hit_ = request;
     hit_ns_ = monotonic_ns();
     return true;
 }
 
+void RequestWatch::count(TestRequest& request) {
+    request.number = ++count_;
+    if (counting_) request.occurrence = ++occurrences_[request.command];
+}
+
 void RequestWatch::list(const TestRequest& request) {
-    if (request.number > requests::listed_max) return;
-    requests_.resize(std::max(requests_.size(), request.number));
-    requests_[request.number - 1] = request;
+    const bool fits = requests_.size() < requests::listed_max || requests_.contains(request.number);
+    if (request.occurrence > 0 && fits) requests_[request.number] = request;
 }
 
 // Only an attempt that the server accepts counts, so polling for its start moves no number.
@@ -89,9 +102,10 @@ void RequestWatch::open(Flow& flow, const Segment& accepting) {
     if (flow.request.number != 0 && flow.opening == accepting.sequence()) return;
     flow = {
         .opening = accepting.sequence(),
-        .request = {++count_, ++connections_, accepting.source().port},
+        .request = {0, ++connections_, accepting.source().port, "connect"},
         .request_end = accepting.acknowledged(),
         .reply_end = accepting.sequence() + 1};
+    count(flow.request);
     list(flow.request);
     flow.broken = fires(ConnectionMode::refusal, flow);
 }
@@ -104,8 +118,11 @@ void RequestWatch::see_request(Flow& flow, const Segment& segment) {
     const bool begins = flow.request.bytes == 0 || flow.request.reply_bytes > 0;
     if (begins) {
         flow.request = {
-            ++count_, flow.request.connection, flow.request.port,
-            requests::verb_of(segment.payload())};
+            .connection = flow.request.connection,
+            .port = flow.request.port,
+            .command = command_of(segment.payload()),
+            .word = leading_word(segment.payload())};
+        count(flow.request);
     }
     flow.request.bytes += static_cast<std::uint64_t>(fresh);
     flow.request_end = requests::end_of(segment);
@@ -120,9 +137,32 @@ void RequestWatch::see_reply(Flow& flow, const Segment& segment) {
     flow.reply_end = requests::end_of(segment);
     list(flow.request);
     flow.broken = fires(ConnectionMode::lost_reply, flow);
+    if (fires(ConnectionMode::no_reply, flow) || fires(ConnectionMode::late_reply, flow))
+        flow.withheld = {segment.sequence()};
     if (!fires(ConnectionMode::truncated_reply, flow)) return;
-    const std::uint32_t kept = plan_.connection_faults.begin()->second.bytes;
+    const std::uint32_t kept = fault_->bytes;
     flow.cut = flow.reply_end - static_cast<std::uint32_t>(flow.request.reply_bytes) + kept;
+}
+
+// The client's requests are still acknowledged, so only its own timeout ends the wait. A late reply
+// does most harm when the client has moved on, so it arrives as that sends its next request.
+Frame RequestWatch::withhold(Flow& flow, Frame& frame, Segment& segment, bool reply) {
+    const bool late = fault_->mode == ConnectionMode::late_reply;
+    if (!reply) {
+        if (!late || segment.payload().empty()) return {};
+        Frame first = std::exchange(flow.withheld, std::nullopt)->frame;
+        segment.address_to_sender(first);
+        return first; // its acknowledgement makes the server resend the rest
+    }
+    if (late && monotonic_ns() > hit_ns_ + requests::late_ns_max) {
+        flow.withheld.reset();
+        return {};
+    }
+    // The client would reject a copy with an older timestamp.
+    if (segment.sequence() == flow.withheld->sequence && !segment.payload().empty())
+        flow.withheld->frame = frame;
+    segment.keep_acknowledgement();
+    return {};
 }
 
 Frame RequestWatch::see(Frame& frame) {
@@ -144,6 +184,7 @@ Frame RequestWatch::see(Frame& frame) {
     if (found == flows_.end()) return {};
     Flow& flow = found->second;
     if (!segment->has(TH_SYN)) reply ? see_reply(flow, *segment) : see_request(flow, *segment);
+    if (flow.withheld) return withhold(flow, frame, *segment, reply);
     if (reply && flow.cut) {
         const std::int64_t room = requests::beyond(*flow.cut, segment->sequence());
         if (room >= 0 && room < std::ssize(segment->payload()))
@@ -156,12 +197,21 @@ Frame RequestWatch::see(Frame& frame) {
 
 void RequestWatch::add_to(Report& report, std::uint64_t now_ns) {
     const std::lock_guard lock(mutex_);
-    report.requests = requests_;
+    for (const auto& [number, request] : requests_)
+        report.requests.push_back(request);
+    report.after_begin = after_begin_;
     for (const auto& [id, fault] : plan_.connection_faults) {
         FaultReport& entry = report.faults.at(id);
         entry.connection = fault;
         entry.request = hit_;
         if (!hit_) continue;
+        if (fault.mode == ConnectionMode::no_reply && report.verdict == Verdict::stuck) {
+            report.reasons.insert(
+                report.reasons.begin(),
+                "the client has no timeout: it waited over a minute for the reply to " +
+                    hit_->name() +
+                    "; if it is meant to, search with --weights no-reply=0,late-reply=0");
+        }
         entry.started = true;
         entry.fired = 1;
         entry.begin_ns = entry.end_ns = now_ns - std::min(now_ns, monotonic_ns() - hit_ns_);

@@ -10,11 +10,13 @@
 
 #include <promtact/chaos/run.hpp>
 
+#include "live/channel_internal.hpp"
 #include "segment_internal.hpp"
 
 namespace promtact::chaos {
 
-/// Knows only the connections that open after its creation. Thread-safe.
+/// Knows only the connections that open after its creation. Only see() may be called by another
+/// thread.
 class RequestWatch {
   public:
     explicit RequestWatch(const Plan& plan);
@@ -23,8 +25,10 @@ class RequestWatch {
 
     /// Becomes the inspector of these links. Lifetime: the network outlives it
     /// Errors: those of Network::inspect()
-    Result<void> start(Network& network, const Fault& links);
+    Result<void> start(Network& network, const Fault& links, std::uint32_t test_host);
     void stop();
+    /// Answers the test's `chaos begin` and `chaos end`, as Channel::serve() does.
+    void serve_marks(std::chrono::milliseconds wait = {});
     /// An Inspector.
     Frame see(Frame& frame);
     /// Fills in Report::requests, and the fault's entry. `now_ns` is on the report's clock.
@@ -32,6 +36,11 @@ class RequestWatch {
     void add_to(Report& report, std::uint64_t now_ns);
 
   private:
+    // The first segment of a reply.
+    struct Withheld {
+        std::uint32_t sequence = 0;
+        Frame frame{};
+    };
     struct Flow {
         std::uint32_t opening = 0;          // the sequence number of the server's SYN
         TestRequest request{};              // the latest
@@ -39,21 +48,30 @@ class RequestWatch {
         std::uint32_t reply_end = 0;        // the server's
         std::optional<std::uint32_t> cut{}; // the first that must not reach the client
         bool broken = false;
+        std::optional<Withheld> withheld{};
     };
 
     void open(Flow& flow, const Segment& accepting);
     void see_request(Flow& flow, const Segment& segment);
     void see_reply(Flow& flow, const Segment& segment);
+    Frame withhold(Flow& flow, Frame& frame, Segment& segment, bool reply);
+    void count(TestRequest& request);
     void list(const TestRequest& request);
     bool fires(ConnectionMode mode, const Flow& flow);
 
     const Plan& plan_;
+    const ConnectionFault* fault_; // null if the plan has none
     Network* network_ = nullptr;
+    live::Channel marks_{};
     std::mutex mutex_;                                              // guards the rest
     std::map<std::pair<Segment::End, Segment::End>, Flow> flows_{}; // by client and server
     std::uint64_t connections_ = 0;
     std::uint64_t count_ = 0;
-    std::vector<TestRequest> requests_{};
+    bool counting_; // the test is between its marks
+    bool marked_ = false;
+    bool after_begin_ = false;
+    std::map<std::string, std::uint64_t> occurrences_{}; // by command
+    std::map<std::uint64_t, TestRequest> requests_{};    // by number
     std::optional<TestRequest> hit_{};
     std::uint64_t hit_ns_ = 0;
 };

@@ -94,6 +94,17 @@ void Segment::finish_after(std::size_t bytes) {
     rewrite(TH_ACK | TH_PUSH | TH_FIN, bytes);
 }
 
+void Segment::keep_acknowledgement() {
+    rewrite(TH_ACK, 0);
+}
+
+void Segment::address_to_sender(Frame& other) const {
+    constexpr std::size_t both = std::size_t{2} * ETHER_ADDR_LEN;
+    PROMTACT_ASSERT(other.size() >= both);
+    const std::byte* own = frame_->data();
+    std::rotate_copy(own, own + ETHER_ADDR_LEN, own + both, other.begin());
+}
+
 // Each end finds the sequence number that it expects next. Exchanges keep the checksums valid.
 Frame Segment::reset_both_ends() {
     rewrite(TH_ACK | TH_RST, 0);

@@ -35,6 +35,10 @@ class Segment {
 
     /// Keeps that much of the payload, and ends the stream there.
     void finish_after(std::size_t bytes);
+    /// Removes the payload and the end of the stream.
+    void keep_acknowledgement();
+    /// Gives another frame the Ethernet addresses that lead back to the sender of this one.
+    void address_to_sender(Frame& other) const;
     /// Makes it a reset for its receiver, and returns one for its sender.
     Frame reset_both_ends();
 

@@ -77,7 +77,8 @@ apply_settings(const JsonValue& ranges, const Scenario& scenario, Declaration& d
 Result<void> check_names(const JsonValue& hello, const Plan& plan, const Declaration& declared) {
     const Scenario& scenario = plan.scenario;
     const std::string protocol = "program." + field(hello, "name").text;
-    if (!scenario.protocol.empty() && scenario.protocol != protocol)
+    if (!scenario.protocol.empty() && scenario.protocol != protocol &&
+        scenario.protocol != field(hello, "name").text)
         return misfit(fmt::format("\"protocol\" is {}, and not {}", scenario.protocol, protocol));
     for (const std::string& goal : scenario.expect.goals)
         if (!declared.goals.contains(goal)) return misfit("it has no goal \"" + goal + "\"");

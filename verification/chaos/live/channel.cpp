@@ -28,6 +28,7 @@ constexpr std::string_view socket_prefix = "promtact-chaos-";
 constexpr std::size_t request_bytes_max = 4096;
 constexpr std::size_t answer_bytes_max = 32'768;
 constexpr std::size_t callers_max = 64;
+constexpr std::uint64_t marks = UINT64_MAX; // in place of the number of a run
 
 // `call` is bind() or connect().
 template <class Call>
@@ -109,7 +110,8 @@ Error no_such_run(std::uint64_t run) {
     for (auto at = table.find(mark); at != std::string::npos; at = table.find(mark, at)) {
         at += mark.size();
         const std::string id = table.substr(at, table.find('\n', at) - at);
-        if (parse_u64(id).value_or(0) != 0) ids.insert(id);
+        if (const std::uint64_t number = parse_u64(id).value_or(0); number != 0 && number != marks)
+            ids.insert(id);
     }
     const std::string known =
         ids.empty() ? "no such run was found (searches and node programs do not count)"
@@ -175,6 +177,10 @@ Result<void> Channel::listen_inside(const netns::Namespace& where) {
     });
 }
 
+Result<void> Channel::listen_for_marks(const netns::Namespace& where) {
+    return netns::run_inside(where, [this] { return listen(marks); });
+}
+
 // The name can be taken, as by a run in another container on the host's network.
 std::string Channel::listen_outside() {
     const Result<void> open = listen(static_cast<std::uint64_t>(::getpid()));
@@ -212,6 +218,14 @@ Result<std::string> set_faults(std::uint64_t run, const FaultFlags& flags) {
 Result<std::string> heal_faults(std::uint64_t run, const FaultFlags& flags) {
     UniqueFd unused;
     return live::ask(run, live::Verb::heal, flags, unused);
+}
+
+Result<void> mark_faults(bool begin) {
+    UniqueFd unused;
+    const auto answer =
+        live::ask(live::marks, begin ? live::Verb::begin : live::Verb::end, {}, unused);
+    if (answer || answer.error().code == Errc::not_found) return {};
+    return answer.error();
 }
 
 Result<UniqueFd> open_peer(std::uint64_t run) {

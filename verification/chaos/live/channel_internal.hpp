@@ -26,6 +26,8 @@ class Channel {
 
     /// Serves the programs in one of the run's namespaces.
     Result<void> listen_inside(const netns::Namespace& where);
+    /// Serves only `chaos begin` and `chaos end` there, beside any other channel.
+    Result<void> listen_for_marks(const netns::Namespace& where);
     /// Serves other terminals. Returns a line that tells the user how, or why that failed.
     std::string listen_outside();
     /// Answers the requests that have arrived, or do so within `wait`. No caller can block it.

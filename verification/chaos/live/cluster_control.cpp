@@ -172,13 +172,18 @@ std::string ClusterControl::describe() const {
     return in_force(names);
 }
 
-void warn_of_idle_faults(Report& report) {
+// A loss may spare every packet by chance.
+void require_live_faults(Report& report) {
     for (const FaultReport& one : report.faults) {
         if (!one.live || one.fired > 0) continue;
-        report.warnings.push_back(fmt::format(
+        std::string text = fmt::format(
             "no packet met the fault \"{}\" of chaos set{}", one.name(),
-            scenario::names_clients(one.fault) ? ""
-                                               : "; --to clients disturbs the clients' links"));
+            scenario::names_clients(one.fault) ? "" : "; --to clients disturbs the clients' links");
+        if (one.fault.kind == FaultKind::loss || report.verdict > Verdict::vacuous) {
+            report.warnings.push_back(std::move(text));
+        } else {
+            report.add(Verdict::vacuous, std::move(text));
+        }
     }
 }
 

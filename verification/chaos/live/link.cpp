@@ -15,6 +15,7 @@
 #include <promtact/base/job_limits.hpp>
 #include <promtact/base/shell_word.hpp>
 #include <promtact/chaos/sandbox.hpp>
+#include <promtact/chaos/verdict.hpp>
 
 #include "channel_internal.hpp"
 #include "forwarder_internal.hpp"
@@ -139,10 +140,13 @@ Result<int> run_link(const LinkOptions& options) {
     const std::vector<std::string> warnings =
         forwarder.finish(live::Forwarder::usual_patience + 2 * faults.longest_delay(), give_up);
     PROMTACT_TRY_ASSIGN(const std::string summary, faults.summary());
+    const std::string unmet = faults.unmet();
+    const bool vacuous = code == 0 && !options.command.empty() && !unmet.empty();
+    if (!unmet.empty()) options.progress((vacuous ? "verdict: vacuous\n  " : "warning: ") + unmet);
     options.progress(summary);
     for (const std::string& warning : warnings)
         options.progress("warning: " + warning);
-    return code;
+    return vacuous ? exit_code(Verdict::vacuous) : code;
 }
 
 } // namespace promtact::chaos

@@ -204,13 +204,23 @@ std::uint64_t LinkFaults::hits(FaultKind kind, bool at_tc) const {
     return sum;
 }
 
-std::string LinkFaults::why_untouched() const {
-    if (rules_.empty() && !xdp_) return "none was set";
-    if (network_.statistics().packets > 0)
-        return "the traffic used other ports, came at another time, or was too little";
-    return plan_.loopback
-               ? "nothing was sent over loopback, which Unix sockets do not use"
-               : "nothing was sent to 192.0.2.2; for a test on localhost, add --loopback";
+std::string LinkFaults::unmet() const {
+    const bool silent = network_.statistics().packets == 0;
+    std::string flags = silent && xdp_ ? plan_.xdp_flags[0] : "";
+    // A test may replace a fault before its first packet, as in `--delay 5ms` and then `9ms`.
+    std::set<FaultKind> met;
+    for (const Rule& rule : rules_)
+        if (network_.met_packet(rule.id)) met.insert(rule.setting.fault.kind);
+    for (const Rule& rule : rules_)
+        if (flags.empty() && !met.contains(rule.setting.fault.kind)) flags = rule.name();
+    if (flags.empty()) return {};
+    const char* why = "the traffic used other ports, or came at another time";
+    if (silent) {
+        why = plan_.loopback
+                  ? "nothing was sent over loopback, which Unix sockets do not use"
+                  : "nothing was sent to 192.0.2.2; for a test on localhost, add --loopback";
+    }
+    return "no packet met the fault " + flags + ": " + why;
 }
 
 // A test that expects errors may pass without ever having reached its server.
@@ -236,14 +246,12 @@ std::string LinkFaults::refusal_warnings() const {
 Result<std::string> LinkFaults::summary() const {
     const std::uint64_t lost = network_.statistics().unaccounted; // waits for the relay's counts
     std::string text;
-    std::uint64_t total = 0;
     const auto add_row = [&](const std::string& name, std::uint64_t begin_ns,
                              std::optional<std::uint64_t> end_ns, std::uint64_t count) {
         text += fmt::format(
             "{:<32} {:.2f}-{:.2f} s  {}\n", name, static_cast<double>(begin_ns - origin_ns_) / 1e9,
             static_cast<double>(end_ns.value_or(monotonic_ns()) - origin_ns_) / 1e9,
             strings::counted(count, "packet"));
-        total += count;
     };
     ebpf::FaultCounters counts{};
     if (xdp_) {
@@ -264,7 +272,7 @@ Result<std::string> LinkFaults::summary() const {
         hits(FaultKind::delay), hits(FaultKind::loss), dropped, hits(FaultKind::loss, true),
         hits(FaultKind::corrupt, true), from, to, hits(FaultKind::rate), hits(FaultKind::split),
         hits(FaultKind::reset));
-    if (total == 0) text += "\nwarning: no packet met a fault: " + why_untouched();
+    if (rules_.empty() && !xdp_) text += "\nwarning: no packet met a fault: none was set";
     text += refusal_warnings();
     if (lost > 0) {
         text += "\nwarning: the injector could not keep up, and lost " +

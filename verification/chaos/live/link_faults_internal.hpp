@@ -40,6 +40,8 @@ class LinkFaults {
     [[nodiscard]] std::chrono::nanoseconds longest_delay() const;
     /// Each fault with its window and its packets, the totals, and any warning.
     Result<std::string> summary() const;
+    /// Names a fault of a kind that no packet has met. Empty if there is none.
+    [[nodiscard]] std::string unmet() const;
 
   private:
     struct Rule {
@@ -56,7 +58,6 @@ class LinkFaults {
     [[nodiscard]] Fault placed(const Setting& setting) const;
     [[nodiscard]] std::uint32_t next_id(FaultKind kind, bool at_tc) const;
     [[nodiscard]] std::uint64_t hits(FaultKind kind, bool at_tc = false) const;
-    [[nodiscard]] std::string why_untouched() const;
     [[nodiscard]] std::string refusal_warnings() const;
     Result<void>
     set(const std::vector<Setting>& settings, const std::set<std::uint16_t>& ports, bool at_tc);

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
+#include "faults/request_command_internal.hpp"
 #include "faults/segment_internal.hpp"
 #include "request_internal.hpp"
 
@@ -23,6 +24,7 @@ void rewrite_as_segment(std::span<const std::byte> bytes) {
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
     using namespace promtact;
+    PROMTACT_ASSERT(chaos::command_of(std::as_bytes(std::span(data, size))).size() <= 24);
     chaos::rewrite_as_segment(std::as_bytes(std::span(data, size)));
     const auto request = chaos::live::decode({reinterpret_cast<const char*>(data), size});
     if (!request) return 0;

@@ -44,7 +44,8 @@ void require_requests(const Plan& plan, const Network& network, Report& report) 
     }
     if (report.verdict != Verdict::pass || !report.requests.empty()) return;
     report.add(
-        Verdict::vacuous, plan.cluster.loopback->ports.empty()
+        Verdict::vacuous, report.after_begin ? "the test made no request after `chaos begin`"
+                          : plan.cluster.loopback->ports.empty()
                               ? "the test made no TCP connection on localhost"
                               : "the test made no TCP connection to a port of --port");
 }
@@ -70,7 +71,8 @@ run_on_loopback(const Plan& plan, const RunOptions& options, Network& network, R
     network.watch_tcp();
     RequestWatch requests(plan);
     PROMTACT_TRY(requests.start(
-        network, {.kind = FaultKind::link, .a = {NodeId(far_end)}, .b = {NodeId(near_end)}}));
+        network, {.kind = FaultKind::link, .a = {NodeId(far_end)}, .b = {NodeId(near_end)}},
+        near_end));
     Forwarder forwarder;
     const std::vector<std::uint16_t>& ports = plan.cluster.loopback->forward;
     PROMTACT_TRY(forwarder.start(where, {ports.begin(), ports.end()}, options.invoker));
@@ -84,13 +86,14 @@ run_on_loopback(const Plan& plan, const RunOptions& options, Network& network, R
                 test, options.command_signal, [] {}, options.progress);
             break;
         }
-        test.exit_code(std::chrono::milliseconds(20));
+        requests.serve_marks(std::chrono::milliseconds(5));
     }
     report.command_end_ns = report.duration_ns = now_ns();
     test.kill();
     for (const auto& [id, fault] : plan.faults)
         report.faults.push_back({.fault = fault});
     requests.add_to(report, now_ns());
+    requests.stop();
     for (std::string& warning : forwarder.finish(Forwarder::usual_patience, options.interrupted))
         report.warnings.push_back(std::move(warning));
     if (const auto port = forwarder.refused_port(); port && report.command_exit == 0) {

@@ -200,7 +200,7 @@ Result<Request> decode(std::string_view message) {
     FaultFlags flags;
     for (std::size_t at = 2; at < words.size(); at += 2)
         flags[words[at - 1]] = words[at];
-    for (const Verb verb : {Verb::set, Verb::heal, Verb::peer})
+    for (const Verb verb : {Verb::set, Verb::heal, Verb::peer, Verb::begin, Verb::end})
         if (encode(verb, flags) == message) return read_request(verb, flags);
     return misuse("the run cannot read this request; use the promtact that started it");
 }

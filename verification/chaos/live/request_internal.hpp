@@ -12,7 +12,7 @@
 
 namespace promtact::chaos::live {
 
-enum class Verb : char { set = 's', heal = 'h', peer = 'p' };
+enum class Verb : char { set = 's', heal = 'h', peer = 'p', begin = 'b', end = 'e' };
 
 /// One fault that flags ask for.
 struct Setting {

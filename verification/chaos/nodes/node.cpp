@@ -222,12 +222,48 @@ bool Node::given_up() const {
         services_, [](const Service& one) { return one.damaged_exits >= 2; });
 }
 
+bool Node::may_exit_with(std::initializer_list<std::string_view> texts) const {
+    return std::ranges::any_of(plan_.cluster.may_exit, [texts](const std::string& part) {
+        return std::ranges::any_of(texts, [&part](std::string_view text) {
+            return matches_pattern("*" + part + "*", text);
+        });
+    });
+}
+
+// A wrapper script ends a moment after its server, and that is one exit. So a crash counts as a
+// worker's only once the process that we started has outlived it.
+std::optional<DescribedExit> Node::worker_crash(Service& service) {
+    const std::chrono::milliseconds outlived(site_.ending ? 0 : 500);
+    while (const std::optional<WorkerCrash> crash = service.workers.take(outlived)) {
+        site_.log_pipes.flush();
+        const std::filesystem::path log = site_.log("node-" + service.label);
+        const ExitNote note = explain_exit(log, service.log_from);
+        NodeExit ended{id_, crash->program, crash->code};
+        std::string exit = "the worker process `" + crash->program + "` of " + service.title + " " +
+                           describe_end(crash->code);
+        if (note.crash) { // any other line may be about something else
+            ended.log_line = note.line;
+            ended.place = find_crash_place(read_log_end(log, service.log_from), note.source);
+            exit += note.message;
+        }
+        const bool disk_fault = service.impaired || (disk_ && disk_->damaged());
+        const bool allowed = (disk_fault && plan_.cluster.disk->may_exit) ||
+                             may_exit_with({crash->program, note.line, note.source}) ||
+                             (site_.options.accepts_exit && site_.options.accepts_exit(ended));
+        if (!allowed)
+            return DescribedExit{ended, exit + "; if that is expected, name it in cluster.mayExit"};
+        if (std::ranges::count(site_.allowed_exits, exit) == 0) site_.allowed_exits.push_back(exit);
+    }
+    return {};
+}
+
 std::optional<DescribedExit> Node::unexpected_exit() {
     for (Service& service : services_) {
         if (!service.alive() || !service.process->exit_code()) continue;
         site_.log_pipes.flush();
-        if (take_ordered_exit(service)) continue;
         const int code = *service.process->exit_code();
+        if (code != 0 && code != 128 + stop_signal(service)) service.workers.forget();
+        if (take_ordered_exit(service)) continue;
         std::string exit = service.title + " " + describe_end(code);
         if (state_ == State::stopped) exit += " during an orderly stop";
         const std::filesystem::path log = site_.log("node-" + service.label);
@@ -240,11 +276,6 @@ std::optional<DescribedExit> Node::unexpected_exit() {
             service.enter(Stage::failed);
             return DescribedExit{ended, sentence + note.message};
         };
-        const auto explains = [&](const std::string& part) {
-            return matches_pattern("*" + part + "*", note.line) ||
-                   matches_pattern("*" + part + "*", note.source) ||
-                   matches_pattern("*" + part + "*", by_words);
-        };
         const bool disk_fault = service.impaired || (disk_ && disk_->damaged());
         const bool excused = disk_fault && plan_.cluster.disk->may_exit;
         if (!excused && restart_by_policy(service, code, logged)) {
@@ -255,7 +286,7 @@ std::optional<DescribedExit> Node::unexpected_exit() {
             return !excused && site_.options.accepts_exit && site_.options.accepts_exit(ended);
         };
         const bool retries = !site_.started && is_container() && settings_.container->retry_start;
-        if (retries || std::ranges::any_of(plan_.cluster.may_exit, explains) || accepted()) {
+        if (retries || may_exit_with({note.line, note.source, by_words}) || accepted()) {
             service.enter(Stage::down); // and restart it, as a supervisor would
             service.next_start = std::chrono::steady_clock::now() + std::chrono::milliseconds(250);
             site_.allowed_exits.push_back(exit + note.message);
@@ -269,18 +300,19 @@ std::optional<DescribedExit> Node::unexpected_exit() {
         service.enter(Stage::excused);
         site_.allowed_exits.push_back(exit + (given_up() ? ", and stays down" : "") + note.message);
     }
+    for (Service& service : services_)
+        if (std::optional<DescribedExit> crash = worker_crash(service)) return crash;
     return {};
 }
 
 void Node::report_tracing(Tracing& tracing) const {
     const Tracers& tracers = clock_ ? *clock_ : tracers_;
     tracing.changed_call |= tracers.changed_call();
-    for (const auto& [program, signal] : tracers.worker_crashes()) {
-        tracing.worker_crashes.insert(
-            "the process `" + program + "`, which node " + std::to_string(id_) + " had started, " +
-            describe_end(128 + signal));
-    }
     if (clock_) tracing.only_observed = false;
+}
+
+bool Node::sees_workers() const {
+    return std::ranges::all_of(services_, [](const Service& one) { return one.workers.works(); });
 }
 
 void Node::add_complaints(std::vector<std::string>& sentences) const {

@@ -240,46 +240,17 @@ Result<void> check_root_support(const Plan& plan, const netns::Fabric& fabric) {
     return {};
 }
 
-Result<std::optional<sandbox::OverlayOptions>>
-overlay_for(const Plan& plan, const RunOptions& options) {
+Result<sandbox::OverlayOptions> overlay_for(const Plan& plan, const RunOptions& options) {
     namespace fs = std::filesystem;
     std::error_code ignored;
-    std::optional view = sandbox::OverlayOptions{.shared = {fs::canonical(options.out, ignored)}};
-    if (options.repeated) {
-        // Only two overlays stack, and in a container the host's files are the first.
-        for (const fs::path& source : needs::of(plan).roots) {
-            PROMTACT_TRY_ASSIGN(const sandbox::Root root, sandbox::Root::open(source));
-            const std::string top = fs::canonical(root.directory, ignored);
-            if (!sandbox::is_within(fs::canonical(plan.directory, ignored).native(), top))
-                view->shared.push_back(top);
-        }
-        return view;
+    sandbox::OverlayOptions view{.shared = {fs::canonical(options.out, ignored)}};
+    // Only two overlays stack, and in a container the host's files are the first.
+    for (const fs::path& source : needs::of(plan).roots) {
+        PROMTACT_TRY_ASSIGN(const sandbox::Root root, sandbox::Root::open(source));
+        const std::string top = fs::canonical(root.directory, ignored);
+        if (!sandbox::is_within(fs::canonical(plan.directory, ignored).native(), top))
+            view.shared.push_back(top);
     }
-    // A single run covers only the directories above the mount points that the host lacks.
-    std::set<fs::path> above;
-    for (std::uint32_t id = 1; id <= plan.scenario.nodes; ++id) {
-        const auto to_host = [id](const OperatorAction& one) {
-            return one.node == id && one.changes && one.changes->root == fs::path();
-        };
-        if (!settings_of(plan.cluster, id).root.value_or("").empty() &&
-            std::ranges::none_of(plan.cluster.actions, to_host)) {
-            continue;
-        }
-        PROMTACT_TRY_ASSIGN(const sandbox::Volumes volumes, volumes_of(plan.cluster, id));
-        for (const sandbox::Share& share : volumes.shares({})) {
-            if (fs::exists(share.to, ignored)) continue;
-            for (fs::path path = share.to; above.insert(path).second;)
-                path = path.parent_path();
-        }
-    }
-    for (const fs::path& directory : above) {
-        for (const std::string& name : list_directory(directory).value_or({})) {
-            const fs::path path = directory / name;
-            if (!above.contains(path) && fs::is_directory(fs::symlink_status(path, ignored)))
-                view->shared.push_back(path);
-        }
-    }
-    if (above.empty()) view.reset();
     return view;
 }
 

@@ -10,13 +10,12 @@
 #include <promtact/chaos/run.hpp>
 #include <promtact/powercut/volume.hpp>
 
+#include "disk_support_internal.hpp"
+
 namespace promtact::chaos {
 
 /// The value of `cluster.disk.fileSystem`.
 inline constexpr std::string_view posix_file_system = "posix";
-
-/// Errors: denied or unsupported, naming what the host lacks for the plan's disks
-Result<void> check_disk_support(const Plan& plan);
 
 /// Used by the thread that created it, which moves into a private mount namespace.
 class NodeDisk {

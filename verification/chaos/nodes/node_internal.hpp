@@ -23,6 +23,7 @@
 #include "outside_files_internal.hpp"
 #include "readiness_internal.hpp"
 #include "wall_clock_internal.hpp"
+#include "worker_watch_internal.hpp"
 
 namespace promtact::chaos {
 
@@ -48,9 +49,11 @@ struct Site {
     const RunOptions& options;
     const netns::Fabric& fabric;
     std::optional<Machine> clients{};
-    std::set<std::uint32_t> members{}; // started, and not retired
-    std::set<std::uint32_t> awaited{}; // at startup: the servers that are not yet ready
-    bool started = false;              // every process has been ready, and `setup` has run
+    std::optional<Machine> nodes_base{}; // set if the nodes do not share the clients' files
+    std::set<std::uint32_t> members{};   // started, and not retired
+    std::set<std::uint32_t> awaited{};   // at startup: the servers that are not yet ready
+    bool started = false;                // every process has been ready, and `setup` has run
+    bool ending = false;                 // the nodes are about to be killed for good
     std::vector<std::string> allowed_exits{};
     std::multiset<std::uint32_t> behind_jobs{}; // a node, once for each job that it waits for
     CallTraps traps{plan, options.observe&& options.observe_syncs};
@@ -94,6 +97,8 @@ class Node {
     WallClock& clock() { return *clock_; }
     /// Adds what the node's tracers have seen.
     void report_tracing(Tracing& tracing) const;
+    /// Whether the host reports the crashes of the processes that its servers start.
+    [[nodiscard]] bool sees_workers() const;
     [[nodiscard]] std::filesystem::path data() const;
     /// Holds the volumes, each under its own path. It exists only if there are any.
     [[nodiscard]] std::filesystem::path volume_store() const;
@@ -206,6 +211,7 @@ class Node {
         std::uint32_t damaged_exits = 0;
         std::uint64_t log_from = 0;  // the size of its log when it last started
         std::uint64_t stop_from = 0; // and when it was last told to stop
+        WorkerWatch workers{};
 
         [[nodiscard]] bool is(std::string_view wanted) const {
             return wanted.empty() || wanted == name;
@@ -277,6 +283,8 @@ class Node {
     [[nodiscard]] bool may_start(const Service& service) const;
     Result<std::string> probe(Service& service);
     bool kill(Service& service);
+    [[nodiscard]] bool may_exit_with(std::initializer_list<std::string_view> texts) const;
+    std::optional<DescribedExit> worker_crash(Service& service);
 
     Site& site_;
     const Plan& plan_;

@@ -168,7 +168,10 @@ Node::launch(const Service& service, const Command& words, const std::string& lo
     std::optional<sandbox::RootProgram> rooted;
     if (root_) rooted.emplace(*root_, options, shares(), directory);
     const std::function<int()> show = show_directories();
+    // The host of a node program reports that program's end itself.
+    const bool has_workers = &words == &service.settings.command && !to_hub;
     const auto inside = [&] {
+        if (has_workers) service.workers.join();
         int error = site_.cpu.join(id_);
         if (error == 0) error = rooted ? rooted->enter() : show();
         if (error == 0) outside_.watch();
@@ -195,7 +198,8 @@ std::vector<sandbox::Share> Node::shares() const {
 
 Result<void> Node::boot() {
     PROMTACT_TRY(unmount_layer());
-    PROMTACT_TRY_ASSIGN(machine_, site_.clients->for_node(site_.fabric, id_));
+    const Machine& base = site_.nodes_base ? *site_.nodes_base : *site_.clients;
+    PROMTACT_TRY_ASSIGN(machine_, base.for_node(site_.fabric, id_));
     if (site_.names) PROMTACT_TRY(site_.names->configure(*machine_, id_));
     return layer_ && root_ ? Result<void>{} : mount_files();
 }

@@ -76,20 +76,25 @@ Result<Sandbox> Nodes::start_command() {
         hide_nodes_files(site_.options.out, site_.options.unattended));
 }
 
-Result<void> Nodes::create_clients_machine() {
+// A server may be started with its everyday configuration, so nothing that it writes reaches the
+// host. The test of a single run is the user's own work, and its reports and edits must stay.
+Result<void> Nodes::create_machines() {
     PROMTACT_TRY_ASSIGN(const HostFiles files, host_files(site_.plan, site_.options));
-    const auto create = [&]() -> Result<void> {
-        PROMTACT_TRY_ASSIGN(site_.clients, Machine::for_clients(site_.fabric, files));
+    const auto create = [&](std::optional<Machine>& machine) -> Result<void> {
+        PROMTACT_TRY_ASSIGN(machine, Machine::for_clients(site_.fabric, files));
         return {};
     };
     PROMTACT_TRY_ASSIGN(const auto view, overlay_for(site_.plan, site_.options));
-    return view ? overlay_.emplace(*view).show({}, create) : create();
+    const bool apart = !site_.options.command.empty() && !site_.options.repeated;
+    if (apart) PROMTACT_TRY(create(site_.clients));
+    return overlay_.emplace(view).show(
+        {}, [&] { return create(apart ? site_.nodes_base : site_.clients); });
 }
 
 void Nodes::report_unmodelled(Report& report) {
     report.restarts = site_.restarts;
     if (report.command_end_ns)
-        command_files_.save(overlay_ ? &*overlay_ : nullptr, site_.options, report);
+        command_files_.save(site_.nodes_base ? nullptr : &*overlay_, site_.options, report);
     report.tracing = {
         .only_observed = site_.traps.only_observe(), .displaced = site_.traps.saw_ptrace()};
     for (Node& node : nodes_) {
@@ -97,8 +102,11 @@ void Nodes::report_unmodelled(Report& report) {
         node.outside().add_to(report);
         if (node.disk() != nullptr) node.disk()->report_differences(report);
     }
-    for (const std::string& crash : report.tracing.worker_crashes)
-        report.warnings.push_back(crash);
+    if (!std::ranges::all_of(nodes_, &Node::sees_workers)) {
+        report.warnings.emplace_back(
+            "the crash of a server's worker process would go unseen; that needs CAP_SYS_PACCT, "
+            "CONFIG_BSD_PROCESS_ACCT_V3 and /dev/shm");
+    }
     if (report.verdict != Verdict::pass && report.tracing.displaced)
         report.warnings.emplace_back("tracing kept a node from using ptrace itself");
     if (report.tracing.changed_call) {
@@ -129,8 +137,9 @@ Result<void> Nodes::open_deployment() {
 }
 
 Result<void> Nodes::prepare() {
-    PROMTACT_TRY(create_clients_machine());
-    if (site_.names) PROMTACT_TRY(site_.names->configure(*site_.clients, Fabric::clients));
+    PROMTACT_TRY(create_machines());
+    for (const std::optional<Machine>* base : {&site_.clients, &site_.nodes_base})
+        if (site_.names && *base) PROMTACT_TRY(site_.names->configure(**base, Fabric::clients));
     if (site_.plan.cluster.named_client)
         PROMTACT_TRY(write_client_files(site_.options.out / "config" / "clients"));
     // Elections take 250 to 500 ms, and snapshots are frequent so that short runs exercise them.

@@ -23,9 +23,8 @@ Result<void> check_root_support(const Plan& plan, const netns::Fabric& fabric);
 /// What the programs of the run need from the host.
 Result<HostFiles> host_files(const Plan& plan, const RunOptions& options);
 
-/// Unset if the run can use the host's files as they are.
-Result<std::optional<sandbox::OverlayOptions>>
-overlay_for(const Plan& plan, const RunOptions& options);
+/// The nodes' view of the host's files, in which only the output directory is the host's own.
+Result<sandbox::OverlayOptions> overlay_for(const Plan& plan, const RunOptions& options);
 
 /// A client that runs a program and talks JSON lines to it. `users` may be null.
 /// `report` gets the violations in its replies, on the client's thread.
@@ -71,6 +70,8 @@ class Nodes {
     }
     void flush_logs() { site_.log_pipes.flush(); }
     void kill_all();
+    /// From now on, the crash of a worker process is reported at once.
+    void expect_end() { site_.ending = true; }
     /// Requires: kill_all()
     void report_unmodelled(Report& report);
     /// Advances the readiness checks, and describes a node that has not passed its check since it
@@ -96,7 +97,7 @@ class Nodes {
   private:
     std::unique_ptr<workload::Client>
     client_of(const Command& words, std::uint32_t id, const std::string& name);
-    Result<void> create_clients_machine();
+    Result<void> create_machines();
     Result<std::string> run_setup();
     void describe_run_to(process::Options& program) const;
 

@@ -128,6 +128,7 @@ void OutsideFiles::find_path(const UniqueFd& fd, File& file) const {
             file.facts.path = name;
             file.facts.in_root = place.reached != place.named;
             file.ours = outside::is_volatile(name) || sandbox::is_within(name, out_ + "/data") ||
+                        sandbox::is_within(name, out_ + "/config") ||
                         sandbox::is_within(name, out_ + "/logs");
             return;
         }

@@ -101,8 +101,11 @@ class ProgramClient final : public workload::Client {
 
     Result<std::optional<std::uint64_t>> leader_term() override {
         PROMTACT_TRY_ASSIGN(const auto reply, call("status", nullptr, cluster_.client_timeout));
+        follows_ = reply.outcome == history::Outcome::ok && !reply.leader_term;
         return reply.leader_term;
     }
+
+    [[nodiscard]] bool is_follower() const override { return follows_ && !cluster_.named_client; }
 
   private:
     using Clock = std::chrono::steady_clock;
@@ -205,6 +208,7 @@ class ProgramClient final : public workload::Client {
     std::optional<CpuDelay> starting_{};
     std::string unread_{};
     std::uint64_t last_id_ = 0;
+    bool follows_ = false;
 };
 
 } // namespace

@@ -76,17 +76,6 @@ Result<void> Tracers::check_host(const netns::Namespace& where, const std::strin
         users + " need ptrace and CONFIG_SECCOMP_FILTER, on x86-64 or arm64"};
 }
 
-void Tracers::note_crash(WorkerCrash crash) {
-    constexpr std::size_t crashes_max = 8;
-    const std::lock_guard lock(mutex_);
-    if (crashes_.size() < crashes_max) crashes_.insert(std::move(crash));
-}
-
-std::set<WorkerCrash> Tracers::worker_crashes() const {
-    const std::lock_guard lock(mutex_);
-    return crashes_;
-}
-
 void Tracers::jump(std::int64_t ns) {
     PROMTACT_ASSERT(shifts_);
     const std::int64_t offset = state_.offset_ns += ns;
@@ -125,12 +114,10 @@ Result<Sandbox> Tracers::start(
         std::optional<CallHolder> holder;
         const int error =
             traps != nullptr ? holder.emplace(*traps, places).wake_with(wake_signal) : 0;
-        if (const int server = attach_to_requester(channel.get(), error); server != 0) {
+        if (attach_to_requester(channel.get(), error) != 0) {
             process::IgnoredSignals guest(
                 [this] { changed_call_ = true; }, holder ? &*holder : nullptr);
-            WorkerWatch watch(
-                server, [this](WorkerCrash one) { note_crash(std::move(one)); }, guest);
-            process::serve_traced_calls(state_, tracer.followed_ns, shifts_, &watch);
+            process::serve_traced_calls(state_, tracer.followed_ns, shifts_, &guest);
         }
         ::shutdown(channel.get(), SHUT_RDWR);
         tracer.done = true;

@@ -16,7 +16,6 @@
 #include <promtact/posix/mount.hpp>
 
 #include "file_call_internal.hpp"
-#include "worker_watch_internal.hpp"
 
 namespace promtact::chaos {
 
@@ -40,8 +39,6 @@ class Tracers {
         CallTraps* traps = nullptr, const NodePlaces& places = {});
     /// See IgnoredSignals.
     [[nodiscard]] bool changed_call() const { return changed_call_; }
-    /// The first few different ones.
-    [[nodiscard]] std::set<WorkerCrash> worker_crashes() const;
 
   protected:
     explicit Tracers(bool shifts) : shifts_(shifts) {}
@@ -55,10 +52,6 @@ class Tracers {
         std::atomic<std::int64_t> followed_ns = 0;
         std::thread thread{};
     };
-    void note_crash(WorkerCrash crash);
-
-    mutable std::mutex mutex_; // guards crashes_
-    std::set<WorkerCrash> crashes_{};
     bool shifts_ = false;
     std::atomic<bool> changed_call_ = false;
     process::TracedClock state_{.before_signal = posix::restart_watched_call};

@@ -1,31 +1,76 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
+#include <cerrno>
+#include <cstring>
+
+#include <fcntl.h>
+#include <sys/acct.h>
 #include <sys/wait.h>
 #include <unistd.h>
-
-#include <fmt/core.h>
-
-#include <promtact/base/read_file.hpp>
-#include <promtact/base/text.hpp>
 
 #include "exits_internal.hpp"
 #include "worker_watch_internal.hpp"
 
 namespace promtact::chaos {
+namespace {
 
-// A runtime may handle the signal, so only the death counts. By then the name is gone.
-bool WorkerWatch::take(int thread, int status) {
-    if (!WIFSTOPPED(status)) {
-        const auto known = signalled_.extract(thread);
-        if (known && WIFSIGNALED(status) && is_crash_code(128 + WTERMSIG(status)))
-            on_crash_({known.mapped(), WTERMSIG(status)});
-    } else if (
-        status >> 16 == 0 && is_crash_code(128 + WSTOPSIG(status)) &&
-        ::access(fmt::format("/proc/{}/task/{}", server_, thread).c_str(), F_OK) != 0) {
-        auto name = read_text_file(fmt::format("/proc/{}/comm", thread), Bytes{4096});
-        signalled_[thread] = strings::trimmed(std::move(name).value_or("?"));
+// No kernel writes this version. The record has the server's pid, and the errno of acct().
+constexpr char start_record = 0;
+
+} // namespace
+
+// The kernel takes only a regular file on a mounted file system, which a memfd is not.
+WorkerWatch::WorkerWatch()
+    : file_(::open("/dev/shm", O_TMPFILE | O_RDWR | O_APPEND | O_CLOEXEC, 0600)),
+      path_("/proc/self/fd/" + std::to_string(file_.get())), works_(file_) {}
+
+void WorkerWatch::join() const noexcept {
+    if (!file_) return;
+    acct_v3 record{};
+    record.ac_version = start_record;
+    record.ac_exitcode = static_cast<std::uint32_t>(::acct(path_.c_str()) == 0 ? 0 : errno);
+    record.ac_pid = static_cast<std::uint32_t>(::getpid());
+    [[maybe_unused]] const ssize_t written = ::write(file_.get(), &record, sizeof record);
+}
+
+void WorkerWatch::read_records() {
+    constexpr std::size_t crashes_max = 64;
+    const std::int64_t before = offset_;
+    acct_v3 record{};
+    while (works_ && ::pread(file_.get(), &record, sizeof record, offset_) == sizeof record) {
+        offset_ += std::int64_t{sizeof record};
+        const auto status = static_cast<int>(record.ac_exitcode);
+        if (record.ac_version == start_record) {
+            server_ = record.ac_pid;
+            works_ = status == 0;
+        } else if ((record.ac_version & 0x7F) != 3) { // the top bit is the byte order
+            works_ = false;
+        } else if (
+            record.ac_pid != server_ && WIFSIGNALED(status) &&
+            is_crash_code(128 + WTERMSIG(status)) && crashes_.size() < crashes_max) {
+            crashes_.push_back(
+                {{record.ac_comm, ::strnlen(record.ac_comm, sizeof record.ac_comm)},
+                 128 + WTERMSIG(status),
+                 std::chrono::steady_clock::now()});
+        }
     }
-    return next_.take(thread, status);
+    // A server that forks for each request would otherwise fill the memory.
+    if (offset_ > before)
+        ::fallocate(file_.get(), FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, 0, offset_);
+}
+
+std::optional<WorkerCrash> WorkerWatch::take(std::chrono::milliseconds age) {
+    read_records();
+    if (crashes_.empty() || std::chrono::steady_clock::now() < crashes_.front().seen + age)
+        return std::nullopt;
+    WorkerCrash oldest = std::move(crashes_.front());
+    crashes_.pop_front();
+    return oldest;
+}
+
+void WorkerWatch::forget() {
+    read_records();
+    crashes_.clear();
 }
 
 } // namespace promtact::chaos

@@ -1,36 +1,49 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// Notices the crash of a process that a traced server has started, which the server may conceal.
+// Notices the crash of a process that a server has started, which the server may conceal. The
+// kernel's process accounting records each exit in a PID namespace, so nothing is traced.
 #pragma once
 
-#include <functional>
-#include <map>
+#include <chrono>
+#include <deque>
+#include <optional>
 #include <string>
-#include <utility>
 
-#include <promtact/base/shared_tracer.hpp>
+#include <promtact/base/unique_fd.hpp>
 
 namespace promtact::chaos {
 
-/// The name of a program, and the signal that killed it.
-using WorkerCrash = std::pair<std::string, int>;
+struct WorkerCrash {
+    std::string program{}; // at most 15 bytes
+    int code = 0;          // 128 + the signal
+    std::chrono::steady_clock::time_point seen{};
+};
 
-/// Used by the tracer's thread.
-class WorkerWatch final : public process::TracerGuest {
+/// Watches the successive sandboxes of one server. Used by the run's thread.
+class WorkerWatch {
   public:
-    /// Lifetime: `next`, which gets every stop, outlives it.
-    WorkerWatch(int server, std::function<void(WorkerCrash)> on_crash, TracerGuest& next)
-        : server_(server), on_crash_(std::move(on_crash)), next_(next) {}
+    WorkerWatch();
 
-    bool take(int thread, int status) override;
-    void before_wait() override { next_.before_wait(); }
+    /// Starts the accounting of the caller's PID namespace. Async-signal-safe.
+    /// Requires: the caller is in a new Sandbox, and about to become the server
+    void join() const noexcept;
+    /// The oldest crash, once it was first seen at least `age` ago.
+    std::optional<WorkerCrash> take(std::chrono::milliseconds age);
+    /// Drops the crashes so far.
+    void forget();
+    /// False once the host has turned out to lack the accounting.
+    [[nodiscard]] bool works() const { return works_; }
 
   private:
-    int server_;
-    std::function<void(WorkerCrash)> on_crash_;
-    TracerGuest& next_;
-    std::map<int, std::string> signalled_{}; // the names of the workers' threads that got one
+    void read_records();
+
+    UniqueFd file_;
+    std::string path_;
+    bool works_;
+    std::int64_t offset_ = 0;
+    std::uint32_t server_ = 0; // its pid in its namespace
+    std::deque<WorkerCrash> crashes_{};
 };
 
 } // namespace promtact::chaos

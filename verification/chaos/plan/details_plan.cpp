@@ -14,8 +14,8 @@
 namespace promtact::chaos {
 namespace {
 
-constexpr std::array<std::string_view, 4> connection_modes{
-    "refusal", "reset-request", "lost-reply", "truncated-reply"};
+constexpr std::array<std::string_view, 6> connection_modes{
+    "refusal", "reset-request", "lost-reply", "truncated-reply", "no-reply", "late-reply"};
 
 DnsFault read_dns_fault(ObjectReader& fields, JsonProblems& problems, const Plan& plan) {
     DnsFault fault;
@@ -57,7 +57,16 @@ CpuFault read_cpu_fault(ObjectReader& fields) {
 }
 
 ConnectionFault read_connection_fault(ObjectReader& fields, const Plan& plan) {
-    ConnectionFault fault{.request = fields.require_u64("request", 1)};
+    ConnectionFault fault{.command = fields.optional_string("command")};
+    if (fields.any("request") == nullptr) {
+        if (!fault.command) fields.complain("command", R"(is missing, and so is "request")");
+        fault.request = fields.optional_u64("occurrence", 1, UINT64_MAX).value_or(1);
+    } else {
+        if (fault.command || fields.any("occurrence") != nullptr)
+            fields.complain("request", R"(excludes "command" and "occurrence")");
+        fault.request = fields.require_u64("request", 1);
+    }
+    fault.after_begin = fields.optional_bool("afterBegin").value_or(false);
     const auto* mode = std::ranges::find(connection_modes, fields.require_string("mode"));
     if (mode == connection_modes.end()) {
         fields.complain("mode", "must be one of " + strings::joined(connection_modes));

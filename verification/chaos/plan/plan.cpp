@@ -205,7 +205,8 @@ class PlanReader {
         cluster_.operations_min =
             fields.optional_u64("minOperations", 0, operations_max).value_or(0);
         cluster_.cas = fields.optional_bool("cas").value_or(built_in && cluster_.cas);
-        cluster_.status = fields.optional_bool("status").value_or(built_in && cluster_.status);
+        cluster_.status = fields.optional_bool("status").value_or(
+            cluster_.named_client || (built_in && cluster_.status));
         if (const auto fresh = fields.optional_bool("freshKeys")) cluster_.fresh_keys = fresh;
         cluster_.stale_reads = fields.optional_bool("staleReads").value_or(false);
         if (cluster_.stale_reads && !built_in)

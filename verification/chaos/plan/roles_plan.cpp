@@ -150,9 +150,13 @@ void SettingsReader::read_roles(ObjectReader& cluster) {
     const JsonValue* client = cluster.any("client");
     const JsonValue* status = client != nullptr ? client->find("status") : nullptr;
     const std::set<const NodeRole*> served = roles_with_clients(client);
+    // A named client's servers have one leader, and the run would wait for one in each role.
+    const bool reports = status != nullptr ? status->truth
+                                           : client != nullptr && client->find("name") != nullptr &&
+                                                 served.size() == 1;
     std::vector<NodeRole>& roles = plan_.cluster.roles;
     for (NodeRole& role : roles) {
-        role.status = status != nullptr && status->truth && served.contains(&role) && !role.proxy;
+        role.status = reports && served.contains(&role) && !role.proxy;
         read_role(*given->find(role.name), client != nullptr, role);
     }
     const auto rank = [&](const NodeRole& role) {

@@ -127,7 +127,10 @@ bool poll_command(
         return false;
     }
     if (report.command_exit || !plan.cluster.command_grace) return true;
-    const auto grace_ns = static_cast<std::uint64_t>(plan.cluster.command_grace->count());
+    auto grace_ns = static_cast<std::uint64_t>(plan.cluster.command_grace->count());
+    // Most clients that have a timeout set it to a minute or less.
+    for (const auto& [id, fault] : plan.connection_faults)
+        if (withholds_reply(fault.mode)) grace_ns += 65'000'000'000;
     if (now_ns < 2 * plan.scenario.steps * plan.scenario.tick_ns + grace_ns) return true;
     report.add(
         Verdict::stuck,

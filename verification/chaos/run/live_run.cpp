@@ -139,7 +139,9 @@ class LiveRun {
         if (!options_.list_requests && plan_.connection_faults.empty()) return {};
         contact_.pause_probes(
             plan_.faults.size() == plan_.connection_faults.size() && plan_.cluster.actions.empty());
-        return requests_.start(network_, {.kind = FaultKind::split, .a = {scenario::clients_host}});
+        return requests_.start(
+            network_, {.kind = FaultKind::split, .a = {scenario::clients_host}},
+            netns::Fabric::clients);
     }
 
     bool start_command(std::optional<Sandbox>& command) {
@@ -185,6 +187,7 @@ class LiveRun {
     }
 
     bool poll_command(Sandbox& command, std::uint64_t now) {
+        requests_.serve_marks();
         return chaos::poll_command(plan_, options_, command, now, report_);
     }
 
@@ -233,6 +236,7 @@ class LiveRun {
     void stop_clients() {
         clock_.enter(&PhaseTimes::teardown_ns);
         driver_.stop();
+        nodes_.expect_end();
         // A client may have broken in its last request, which can be the cause of being stuck.
         if (report_.verdict == Verdict::pass || report_.verdict == Verdict::stuck)
             monitor_.healthy();
@@ -242,7 +246,6 @@ class LiveRun {
             if (report_.verdict == Verdict::stuck) node.add_complaints(report_.causes);
         report_.faults = nemesis_.reports();
         requests_.add_to(report_, driver_.now_ns());
-        live::warn_of_idle_faults(report_);
         report_.events = nemesis_.seen_events();
         report_.allowed_exits = nodes_.allowed_exits();
         report_.leader_overlaps = find_leader_overlaps(driver_.tenures(), plan_.cluster);
@@ -262,6 +265,7 @@ class LiveRun {
             monitor_.note_last_violations();
             kill_nodes();
         }
+        live::require_live_faults(report_);
         conclude_outside_files(plan_, report_);
         const std::vector<std::string> causes = find_causes(plan_, report_);
         report_.causes.insert(report_.causes.end(), causes.begin(), causes.end());

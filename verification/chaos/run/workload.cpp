@@ -70,6 +70,10 @@ void RunWorkload::read_back(const Await& await) {
     finish_clients(await);
 }
 
+void RunWorkload::excuse_nodes(Coverage& coverage) const {
+    coverage.followers_refuse = run_.driver.followers_refuse();
+}
+
 bool RunWorkload::finish_clients(const Await& await) {
     run_.driver.finish();
     return await([this]() -> Result<std::string> {

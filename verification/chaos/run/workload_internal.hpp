@@ -58,7 +58,7 @@ class RunWorkload {
     [[nodiscard]] virtual Result<void> fit() const { return {}; }
     [[nodiscard]] virtual bool has_history() const { return run_.options.command.empty(); }
     /// Marks the nodes that need not have served a request.
-    virtual void excuse_nodes(Coverage& /*coverage*/) const {}
+    virtual void excuse_nodes(Coverage& coverage) const;
     /// Adds what the history does not show. `complete`: the run reached its end.
     virtual void conclude(bool /*complete*/) {}
     /// Whether the run may pass although the fault never fired.

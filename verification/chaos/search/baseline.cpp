@@ -58,7 +58,7 @@ run_baseline(ScenarioFile& file, SearchOptions& options, TrafficPoints& points) 
         report.warnings = result.warnings;
         return report;
     }
-    points.choose(result.requests, options);
+    points.choose(result);
     if (points.wanted()) {
         const auto opened = std::ranges::count(result.requests, 0U, &TestRequest::bytes);
         report.checklist[0].reason =

@@ -199,7 +199,8 @@ ChecklistRow row_of(
 
 std::string output_text(const std::vector<std::string>& lines) {
     std::string text = lines.empty() ? "" : "the test's output ends:\n";
-    for (const std::string& line : lines)
+    constexpr std::size_t lines_max = 12;
+    for (const std::string& line : std::span(lines).last(std::min(lines.size(), lines_max)))
         text += "  | " + line + "\n";
     return text;
 }

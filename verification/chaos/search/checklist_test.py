@@ -39,7 +39,7 @@ class Checklist(Case):
         return [(row["name"], row["verdict"]) for row in result["checklist"]]
 
     def test_a_test_is_judged_and_its_failure_is_saved(self):
-        result = self.search("--reruns 1", 1, "no history was checked",
+        result = self.search("--reruns 1 --weights power=0", 1, "no history was checked",
                              "which ends: it's gone", "the last fault to start was crash 1",
                              test=AWAIT + 'echo "it\'s gone"; exit 3')
         self.assertEqual(self.rows(result),
@@ -49,8 +49,8 @@ class Checklist(Case):
         self.assertEqual([fault.get("times") for fault in failure["faults"]], [None])
         self.assertEqual([run["schedule"][0]["start"] for run in result["runs"]], [0])
         self.assertEqual(failure["test_output"], ["it's gone"])
-        self.assertRegex(self.output, r"(?s)output ends:\n  \| it's gone\n.*\nverdict: fail\n"
-                                      r".*\nchecklist:\n(  [^\n]*\n){3}result: fail\n$")
+        self.assertRegex(self.output, r"(?s)\nverdict: fail\n.*output ends:\n  \| it's gone\n"
+                                      r".*\nchecklist:\n(  [^\n]*\n){2}result: fail\n$")
         self.assertIn("Its last lines", (self.home / failure["report"] / "report.html").read_text())
         self.assertIn("<strong>fail</strong><p>The command failed.</p>",
                       (self.home / failure["report"] / "report.html").read_text().replace("\n", ""))
@@ -176,7 +176,8 @@ class Checklist(Case):
             return "; ".join(name for name, _ in self.rows(result)[1:])
 
         self.assertEqual(
-            names(""), "kill node 1; isolate node 1; pause node 1; kill all nodes; "
+            names("--weights power=0"),
+            "kill node 1; isolate node 1; pause node 1; kill all nodes; "
             "add 25 ms delay and 5% loss; kill node 2; isolate node 2; pause node 2")
         self.assertEqual(names("--weights power,loss", faults=[{"type": "pause", "nodes": 1}]),
                          "the scenario's own faults; cut all power; add 5% loss")

@@ -10,7 +10,7 @@ import shutil
 import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / "tests"))
-from script_fixture import Case, main  # noqa: E402
+from script_fixture import PROMTACT, Case, main  # noqa: E402
 
 # The server answers "SEND n" with n bytes. call() returns what arrives, and how that ends.
 ECHO = """
@@ -110,10 +110,12 @@ class Connections(Case):
         output = self.ask("--loopback --search --weights lost-reply,truncated-reply --reruns 1",
                           script, 1, "a failed test at request 2 (SEND on connection 1",
                           "in 1 of 1 rerun")
-        self.assertRegex(output, r"lost-reply +pass .* survived 1 of 1 tried")
+        self.assertRegex(output, r"lost-reply +pass .* survived 1 of 1")
         self.assertEqual(self.result()["failure"]["faults"], [dict(
-            type="connection", mode="truncated-reply", request=2, bytes=4, start=0)])
-        rerun = output.partition("rerun: promtact ")[2].partition("\nas drawn")[0]
+            type="connection", mode="truncated-reply", command="SEND", occurrence=1, bytes=4,
+            start=0)])
+        self.assertEqual(output.count("| AssertionError"), 1)
+        rerun = output.partition("rerun: promtact ")[2].partition("\nreport: ")[0]
         self.finish(self.start(*shlex.split(rerun)), 1, "AssertionError")
 
     def test_a_test_that_fails_from_its_second_run_on_blames_no_fault(self):
@@ -121,7 +123,7 @@ class Connections(Case):
                   'open("once", "x")')
         output = self.ask("--loopback --search --reruns 0", script, 1, "also fails without faults",
                           "may have left data behind")
-        self.assertRegex(output, "refusal +not covered")
+        self.assertNotRegex(output, "refusal +fail")
 
     def test_an_accepted_failure_hides_no_other_and_a_short_search_tries_each_kind(self):
         script = """if 1:
@@ -144,7 +146,7 @@ class Connections(Case):
                     call(connect("127.0.0.1"), size)
             open("seeded", "w")
             """
-        self.ask("--loopback --search --weights lost-reply", script, 0, "makes 2 requests, not 8")
+        self.ask("--loopback --search --weights lost-reply", script, 0, "did not meet its fault")
 
     def test_each_shape_of_request_is_tried_before_a_loop_is_exhausted(self):
         script = """if 1:
@@ -153,10 +155,89 @@ class Connections(Case):
                 with connect("127.0.0.1") as client:
                     call(client, size)
             """
-        self.ask("--loopback --search --runs 3 --weights lost-reply", script, 0, "of 101 points",
-                 "no connection fault came at 98 points")
-        self.assertEqual([run["schedule"][0]["request"] for run in self.result()["runs"]],
-                         [2, 102, 202])
+        self.ask("--loopback --search --runs 3 --weights lost-reply", script, 1,
+                 "verdict: vacuous", "did not reach 98 requests", "98 not tried")
+        self.assertEqual([run["schedule"][0]["occurrence"] for run in self.result()["runs"]],
+                         [1, 51, 101])
+
+    def test_a_request_is_found_although_later_runs_poll_for_longer(self):
+        script = """if 1:
+            import os
+            serve("127.0.0.1")
+            polls = 4 if os.path.exists("ran") else 1
+            open("ran", "w")
+            for size in [2] * polls + [3]:
+                while call(connect("127.0.0.1"), size) == "reset":
+                    pass
+            assert served.count(b"SEND 3\\n") == 1
+            """
+        self.ask("--loopback --search --weights lost-reply", script, 1, "at SEND #5", "in 3 of 3")
+
+    def test_a_command_that_never_comes_again_is_no_pass(self):
+        script = """if 1:
+            import os
+            serve("127.0.0.1")
+            client = connect("127.0.0.1")
+            if not os.path.exists("ran"):
+                client.sendall(b"CREATE 1\\n") or client.recv(1)
+            open("ran", "w")
+            call(client, 1)
+            """
+        self.ask("--loopback --search --weights lost-reply", script, 1, "verdict: vacuous",
+                 "the first being CREATE #1")
+
+    def test_a_withheld_reply_leaves_the_connection_open(self):
+        for host in HOSTS:
+            for mode, then in ("late-reply", "reply(5000) + reply(2)"), ("no-reply", "None"):
+                self.inject({"mode": mode, "command": "SEND", "occurrence": 2}, f"""if 1:
+                    serve("{host}")
+                    client = connect("{host}")
+                    def within(seconds, size):
+                        client.settimeout(seconds)
+                        try:
+                            return client.makefile("rb").read(size)
+                        except socket.timeout:
+                            return None
+                    assert call(client, 1) == reply(1)
+                    client.sendall(b"SEND 5000\\n")
+                    assert within(.5, 1) is None
+                    client.sendall(b"SEND 2\\n")
+                    assert within({60 if mode == "late-reply" else .5}, 5002) == {then}
+                    assert call(connect("{host}"), 7) == reply(7) and not was_reset.is_set()
+                    assert b"SEND 5000\\n" in served
+                    """)
+
+    def test_marks_spare_the_fixtures_and_a_careful_client_passes(self):
+        script = f"""if 1:
+            import subprocess
+            def mark(word): subprocess.run([{PROMTACT!r}, "chaos", word], check=True)
+            serve("127.0.0.1")
+            assert call(connect("127.0.0.1"), 4) == reply(4)
+            mark("begin")
+            try:
+                client = connect("127.0.0.1")
+                client.settimeout(1)
+                call(client, 2)
+            except OSError:
+                pass
+            mark("end")
+            assert call(connect("127.0.0.1"), 4) == reply(4)
+            """
+        self.ask("--loopback --search", script, 0, "2 requests on 1 connection")
+        self.assertEqual([row["verdict"] for row in self.result()["checklist"]], ["pass"] * 7)
+        self.finish(self.start("chaos", "begin"), 0)
+
+    def test_an_accept_file_of_an_earlier_release_still_names_a_request(self):
+        script = """if 1:
+            listener = socket.create_server(("127.0.0.1", 7000))
+            client = connect("127.0.0.1")
+            client.sendall(b"Q\\0\\0\\0KSELECT 1")
+            listener.accept()[0].recv(1)
+            """
+        for word in "KSELECT", "SELECT":
+            (self.home / "known").write_text(f"test 1 reset-request {word}\n")
+            self.ask("--loopback --search --weights reset-request --accept known", script, 0,
+                     "accept test 1 reset-request SELECT ")
 
     def test_a_cluster_draws_them_only_by_choice_and_spares_its_leader_probes(self):
         (self.home / "server.py").write_text(
@@ -183,7 +264,7 @@ class Connections(Case):
         self.ask(flags + " --reruns 1", script, 1, "2 requests on 1 connection", "in 1 of 1 rerun")
         self.assertEqual([(row["name"], row["verdict"]) for row in self.result()["checklist"][1:]],
                          [("refusal", "pass"), ("reset-request", "pass"), ("lost-reply", "pass"),
-                          ("truncated-reply", "fail")])
+                          ("truncated-reply", "fail"), ("no-reply", None), ("late-reply", None)])
         (self.home / "s.json").write_text(json.dumps({**scenario, "cluster": cluster}))
         self.ask(flags, "sys.exit(3)", 1)
         self.assertNotIn("refusal", [one["kind"] for one in self.result()["kinds"]])
@@ -199,6 +280,8 @@ class Connections(Case):
         self.inject(good, "", 2, "need a test after --")
         for key, value in ("mode", "x"), ("request", 0), ("bytes", 1), ("start", 1), ("end", 1):
             self.inject({**good, key: value}, "pass", 2, "s.json:1:", key)
+        self.inject({**good, "command": "GET"}, "pass", 2, "excludes")
+        self.inject({"mode": "refusal"}, "pass", 2, "is missing")
         self.inject(good, "pass", 2, "has none", cluster={"loopback": {}, "command": ["true"]})
         self.inject(good, "pass", 2, "takes only one", faults=[{"type": "connection", **good}] * 2)
         self.inject(good, "pass", 2, "must be", faults=[{"type": "crash", "nodes": 1}])

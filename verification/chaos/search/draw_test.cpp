@@ -154,11 +154,13 @@ TEST(ChaosDraw, AListOfKindsIsObeyedOrRefused) {
         pauses += one.fault.kind == FaultKind::pause ? 1 : 0;
     }
     EXPECT_NEAR(pauses, 180, 15);
+    const std::vector<Kind> others = *choose_kinds(file, "crash=0");
+    EXPECT_EQ(others.size() + 1, choose_kinds(file, "")->size());
+    EXPECT_EQ(std::ranges::count(others, "crash", &Kind::name), 0);
     for (const auto& [list, cause] :
          {std::pair{"split", "at least 2 nodes"},
           {"crash,", "\"\" is not one of crash, split"},
           {"crash=x", "weight of crash"},
-          {"crash=0", "every weight is 0"},
           {"crash,crash", "twice"}}) {
         EXPECT_THAT(choose_kinds(file, list).error().context, HasSubstr(cause));
     }

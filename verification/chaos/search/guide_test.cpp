@@ -97,12 +97,13 @@ TEST_F(ChaosFeedback, FindsWhatDrawingCannotAndShrinksItToTheTwoFaults) {
         ASSERT_TRUE(report.failure) << seed;
         EXPECT_EQ(report.failure->faults.size(), 2U) << seed;
         EXPECT_THAT(report.runs.back().origin, HasSubstr("rename `snap/db`"));
-        EXPECT_THAT(to_text(report), HasSubstr("a write was lost\n  the cut undid a rename"));
+        EXPECT_THAT(
+            to_text(report), HasSubstr("a write was lost\nevidence:\n  the cut undid a rename"));
     }
     options.feedback = false;
     const SearchReport blind = *search(options);
     EXPECT_EQ(blind.verdict, Verdict::pass);
-    EXPECT_THAT(to_text(blind), HasSubstr("aimed runs: 0"));
+    EXPECT_EQ(std::ranges::count(blind.runs, SearchStrategy::aimed, &SearchRun::strategy), 0);
 }
 
 TEST_F(ChaosFeedback, AFailureOfTheModelIsRerunOnARealFileSystem) {

@@ -89,8 +89,11 @@ JsonValue item_json(const Item& item, bool named) {
     } else if (item.connection) {
         out.text("type", "connection");
         out.text("mode", to_string(item.connection->mode));
-        out.number("request", item.connection->request);
+        set_member(out.json, "command", json_text(item.connection->command.value_or("")));
+        out.number("occurrence", item.connection->request);
         out.number("bytes", item.connection->bytes);
+        if (item.connection->after_begin)
+            set_member(out.json, "afterBegin", {.kind = JsonKind::boolean, .truth = true});
     } else if (item.is_action()) {
         out.text("type", item.form == ItemForm::stop ? "stop" : "procedure");
         out.text("of", item.procedure);

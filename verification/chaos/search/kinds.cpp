@@ -5,6 +5,7 @@
 
 #include <fmt/core.h>
 
+#include <promtact/base/error_text.hpp>
 #include <promtact/base/numbers.hpp>
 #include <promtact/base/text.hpp>
 
@@ -58,9 +59,10 @@ bool breaks_assumption(const Plan& plan, const Kind& one) {
 }
 
 // The weight is 0 if a correct server need not survive the kind.
-std::vector<Kind> usual_kinds(const Plan& plan) {
+std::vector<Kind> usual_kinds(const ScenarioFile& file) {
     using F = FaultKind;
     using D = DiskAction;
+    const Plan& plan = file.plan();
     const Cluster& cluster = plan.cluster;
     const bool may_exit = cluster.disk && cluster.disk->may_exit;
     std::vector<Kind> kinds;
@@ -74,7 +76,7 @@ std::vector<Kind> usual_kinds(const Plan& plan) {
     };
     add("crash", 8, Effect::kill, sample_on_node(F::crash));
     add("split", 3, Effect::partition, sample_on_links(F::split));
-    add("power", 8, Effect::power, sample_on_node(F::crash, D::power), cluster.disk.has_value());
+    add("power", 8, Effect::power, sample_on_node(F::crash, D::power), file.loses_power());
     add("pause", 8, Effect::pause, sample_on_node(F::pause));
     add("isolate", 6, Effect::partition, sample_on_node(F::isolate));
     add("stop", 6, Effect::stop, {.form = ItemForm::stop});
@@ -96,7 +98,9 @@ std::vector<Kind> usual_kinds(const Plan& plan) {
     for (const F kind : {F::loss, F::reorder, F::flap, F::duplicate, F::burst, F::corrupt})
         add(to_string(kind).data(), 1, Effect::packets, sample_on_links(kind), kind != F::corrupt);
     using M = ConnectionMode;
-    for (const M mode : {M::refusal, M::reset_request, M::lost_reply, M::truncated_reply}) {
+    for (const M mode :
+         {M::refusal, M::reset_request, M::lost_reply, M::truncated_reply, M::no_reply,
+          M::late_reply}) {
         add(to_string(mode).data(), 1, Effect::other, {.connection = ConnectionFault{mode}},
             cluster.connection_faults || cluster.loopback);
     }
@@ -169,7 +173,7 @@ bool is_uniform(const ScenarioFile& file, std::string_view list) {
 
 Result<std::vector<Kind>> choose_kinds(const ScenarioFile& file, std::string_view list) {
     const bool uniform = is_uniform(file, list);
-    std::vector<Kind> usual = usual_kinds(file.plan());
+    std::vector<Kind> usual = usual_kinds(file);
     for (Kind& one : usual) {
         if (uniform && one.weight > 0) one.weight = 1;
         if (std::ranges::count(usual, one.name, &Kind::name) == 1) continue;
@@ -183,13 +187,17 @@ Result<std::vector<Kind>> choose_kinds(const ScenarioFile& file, std::string_vie
         PROMTACT_TRY_ASSIGN(const Kind one, parse_kind(item, usual));
         if (std::ranges::count(kinds, one.name, &Kind::name) > 0)
             return bad_kinds(one.name + " is named twice");
-        if (one.weight == 0) continue;
+        if (one.weight == 0) {
+            std::ranges::find(usual, one.name, &Kind::name)->weight = 0;
+            continue;
+        }
         if (const Result<void> possible = honours(file, one); !possible)
             return bad_kinds("cannot draw " + one.name + ": " + possible.error().context);
-        kinds.push_back(one);
+        kinds.emplace_back(one).listed = true;
     }
-    if (kinds.empty()) return bad_kinds("every weight is 0");
-    return kinds;
+    if (!kinds.empty()) return kinds;
+    if (std::ranges::none_of(usual, &Kind::weight)) return bad_kinds("every weight is 0");
+    return possible_kinds(file, usual);
 }
 
 Result<void> keep_kinds_for(bool test, std::vector<Kind>& kinds) {
@@ -201,6 +209,24 @@ Result<void> keep_kinds_for(bool test, std::vector<Kind>& kinds) {
         test ? "quiet does not act on a test after --"
              : "faults on a test's connections need a test after --",
         "");
+}
+
+std::vector<std::string>
+limits_of(const ScenarioFile& file, const std::vector<Kind>& kinds, const Result<void>& power) {
+    std::vector<std::string> limits;
+    if (kinds.empty()) return limits;
+    const Cluster& cluster = file.plan().cluster;
+    if (!power && std::ranges::count(kinds, Effect::power, &Kind::effect) == 0)
+        limits.push_back("no power cut was tried: " + describe(power.error()));
+    if (!cluster.status && members_of(file.plan()).size() > 1) {
+        limits.push_back(fmt::format(
+            "no leader was reported, so no fault was aimed at one{}",
+            cluster.speaks != Dialect::none ? ""
+            : cluster.roles.empty()
+                ? "; see \"status\" in docs/chaos/cluster.md#clients"
+                : "; see \"status\" in docs/chaos/cluster.md#fields-of-a-role"));
+    }
+    return limits;
 }
 
 std::vector<std::uint32_t> members_of(const Plan& plan) {

@@ -26,7 +26,8 @@ struct Kind {
     std::string name{}; // or that of a procedure
     std::uint64_t weight = 0;
     Effect effect = Effect::other;
-    Item sample{}; // without its nodes and times
+    Item sample{};       // without its nodes and times
+    bool listed = false; // the user has asked for it by name
 
     [[nodiscard]] bool ends_process() const { return effect <= Effect::stop; }
     [[nodiscard]] bool takes_node_out() const { return effect <= Effect::partition; }
@@ -44,12 +45,15 @@ struct Kind {
 /// Whether the list asks for the usual kinds with equal weights, and for no guidance.
 bool is_uniform(const ScenarioFile& file, std::string_view list);
 /// list: "crash,split=3", or empty for the usual kinds that the cluster can honour and those that
-/// it declares. Every weight in the result is positive. Errors: invalid_argument for a listed or
-/// declared kind that is unknown or refused
+/// it declares. "power=0" leaves out one of those. Every weight in the result is positive. Errors:
+/// invalid_argument for a listed or declared kind that is unknown or refused
 Result<std::vector<Kind>> choose_kinds(const ScenarioFile& file, std::string_view list);
 /// Removes those that act only with a test after --, or only without one.
 /// Errors: invalid_argument if none is left
 Result<void> keep_kinds_for(bool test, std::vector<Kind>& kinds);
+/// For SearchReport::limits. `power` is the result of ScenarioFile::allow_power_cuts().
+std::vector<std::string>
+limits_of(const ScenarioFile& file, const std::vector<Kind>& kinds, const Result<void>& power);
 /// The nodes that are there at startup.
 std::vector<std::uint32_t> members_of(const Plan& plan);
 /// Whether a correct cluster must survive these together with the file's own faults and actions.

@@ -57,8 +57,8 @@ bool wants_program(std::string_view text, bool search) {
     for (const char* server : {"command", "root", "overrides", "roles", "loopback"})
         if (cluster.find(server) != nullptr) return false;
     const std::string_view protocol = text_at(*root, "protocol");
-    return protocol.empty() ? search || root->find("tick") == nullptr
-                            : protocol.starts_with("program.");
+    return protocol.starts_with("program.") || root->find("tick") == nullptr ||
+           (protocol.empty() && search);
 }
 
 // Each node is isolated for long enough that Maelstrom's Raft demos elect another leader.

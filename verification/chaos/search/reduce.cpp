@@ -220,7 +220,10 @@ class Reducer {
              .jobs = trials_.jobs(),
              .recurring = [this](const Schedule& one) { return recurring(one, file_); }});
         const std::size_t last = accepted_.size() - 1;
-        failure_.reruns = rerun(file_, accepted_[last].schedule, "rerun", 0, options_.reruns);
+        // A client without a timeout hangs every time, and each rerun takes over a minute.
+        const bool hangs = found.report.verdict == Verdict::stuck && !found.report.requests.empty();
+        const std::uint64_t reruns = std::min(options_.reruns, hangs ? 1 : UINT64_MAX);
+        failure_.reruns = rerun(file_, accepted_[last].schedule, "rerun", 0, reruns);
         try_instead(on_events(accepted_[last].schedule, evidence.events), "the observed events");
         try_instead(repeated(accepted_.back().schedule, file_), "its faults several times");
         // The last step of shrinking may have been luck.
@@ -276,6 +279,12 @@ class Reducer {
         show_latest();
         failure_.faults = failing.schedule.to_lines(false);
         failure_.actions = failing.schedule.to_lines(true);
+        failure_.cuts_power = false;
+        for (const Item& item : schedule.items) {
+            if (item.disk != DiskAction::power) continue;
+            failure_.file_system = file_.plan().cluster.disk.value_or(Disk{}).file_system;
+            failure_.cuts_power |= !item.written;
+        }
         status_ = save_schedule(options_, file_, schedule, failure_.scenario);
         if (!status_ || accepted_.size() == 1) return;
         options_.run.progress(fmt::format(

@@ -5,6 +5,7 @@
 #include <promtact/base/json_line.hpp>
 #include <promtact/base/numbers.hpp>
 
+#include "chaos/nodes/disk_support_internal.hpp"
 #include "schedule_internal.hpp"
 
 namespace promtact::chaos {
@@ -65,11 +66,23 @@ std::string_view text_at(const JsonValue& object, std::string_view name) {
 }
 
 bool ScenarioFile::has_own_data() const {
-    bool containers = true; // which write only to their own layers and copies
-    for (std::uint32_t node = 1; node <= plan_.scenario.nodes; ++node)
-        containers = containers && settings_of(plan_.cluster, node).container;
-    return containers || plan_.cluster.built_in() || plan_.cluster.speaks != Dialect::none ||
+    bool copies = true; // each node writes to its own layer or volumes
+    for (std::uint32_t node = 1; node <= plan_.scenario.nodes; ++node) {
+        const NodeSettings settings = settings_of(plan_.cluster, node);
+        copies = copies && (settings.container || !settings.volumes.empty());
+    }
+    return copies || plan_.cluster.built_in() || plan_.cluster.speaks != Dialect::none ||
            json_line(root_, JsonStyle::compact).find("{data}") != std::string::npos;
+}
+
+Result<void> ScenarioFile::allow_power_cuts() {
+    if (plan_.cluster.disk || plan_.cluster.loopback) return {};
+    if (!has_own_data()) return Error{Errc::unsupported, 0, "the scenario does not name {data}"};
+    Plan with_disk = plan_;
+    with_disk.cluster.disk.emplace();
+    PROMTACT_TRY(check_disk_support(with_disk));
+    loses_power_ = true;
+    return {};
 }
 
 bool ScenarioFile::has_password() const {

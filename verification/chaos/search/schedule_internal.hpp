@@ -38,6 +38,11 @@ class ScenarioFile {
     accepts(std::vector<Item> items, std::uint64_t steps_max = UINT64_MAX) const;
     /// Whether the nodes keep their data where the runner tells them to.
     [[nodiscard]] bool has_own_data() const;
+    /// Whether a search draws power cuts by default.
+    [[nodiscard]] bool loses_power() const { return plan_.cluster.disk || loses_power_; }
+    /// Makes it do so without `cluster.disk`. A run with a power cut then gets the default disk.
+    /// Errors: why the nodes or the host cannot have one
+    Result<void> allow_power_cuts();
     [[nodiscard]] bool has_password() const;
     /// The step at which the file's clients stop.
     [[nodiscard]] std::uint64_t load_steps() const;
@@ -55,6 +60,7 @@ class ScenarioFile {
     JsonValue root_{};
     Plan plan_{};
     Schedule schedule_{};
+    bool loses_power_ = false;
     std::uint64_t extra_max_ = 0;
     std::optional<std::uint64_t> test_steps_{};
     std::vector<std::uint64_t> contacts_ns_{};

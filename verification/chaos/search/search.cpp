@@ -85,6 +85,9 @@ class Searcher {
             "{}: searching with {} in each run, {} at once", report_.name,
             only_points() ? "one fault" : fmt::format("up to {} random faults", options_.faults),
             strings::counted(trials_.jobs(), "run")));
+        if (!listed_ && std::ranges::count(kinds_, Effect::power, &Kind::effect) > 0)
+            options_.run.progress(
+                "the faults include power cuts; --weights power=0 leaves them out");
         if (!report_.node_names.empty())
             options_.run.progress("nodes: " + names_legend(report_.node_names));
         while (found_.size() < (options_.keep_going ? failures_max : 1) && !gave_up()) {
@@ -155,12 +158,7 @@ class Searcher {
     Result<void> show_and_save(const ScenarioFile& file, const Found& found, bool first) {
         const Report& result = found.trial.report;
         options_.run.progress("found: " + found.symptoms.front().title);
-        for (const auto* lines : {&result.reasons, &result.causes}) {
-            for (const std::string& line : *lines)
-                options_.run.progress("  " + with_names(line, report_.node_names));
-        }
-        if (!result.command_output.empty())
-            options_.run.progress(output_text(result.command_output));
+        options_.run.progress("  " + with_names(result.reasons.at(0), report_.node_names));
         options_.run.progress("report: " + (found.trial.directory / "report.html").string());
         const std::filesystem::path path = path_of(found, first);
         PROMTACT_TRY(save_schedule(options_, file, found.schedule, path));
@@ -244,8 +242,26 @@ class Searcher {
         if (!unconfirmed_.empty()) return true;
         if (only_points() && points_.left() == 0) return false;
         if (only_points() && points_.has_untried_kind()) return true;
-        if (!timed()) return random_started_ < share();
-        return has_time() || (!checklist_.empty() && random_started_ < random_runs_min);
+        return has_budget() ||
+               (timed() && !checklist_.empty() && random_started_ < random_runs_min);
+    }
+    [[nodiscard]] bool has_budget() const {
+        return timed() ? has_time() : random_started_ < share();
+    }
+
+    // What follows the number of a run in the progress.
+    [[nodiscard]] std::string total() const {
+        std::uint64_t runs = checklist_.size() + share() + extra_runs_;
+        if (only_points()) {
+            runs = std::min(
+                timed() ? UINT64_MAX : runs + started_ - random_started_,
+                started_ + points_.left());
+        } else if (timed()) {
+            return fmt::format(
+                " ({} of {} s)", watch_.ns() / 1'000'000'000,
+                options_.time / std::chrono::seconds(1));
+        }
+        return fmt::format("/{}", std::max(runs, started_));
     }
 
     // Beside other kinds, the first few points follow the checklist, and then get every other run.
@@ -268,9 +284,9 @@ class Searcher {
             run.proposal = {entry.items, SearchStrategy::checklist};
             if (file_.test_steps()) run.proposal.test_percent = checklist_test_percent;
         } else if (takes_point()) {
-            ++(only_points() ? random_started_ : extra_runs_);
             run.schedule.items.clear();
-            run.proposal.items = {points_.take()};
+            run.proposal.items = {points_.take(only_points() && !has_budget())};
+            ++(only_points() ? random_started_ : extra_runs_);
         } else {
             ++random_started_;
             run.proposal = guide_.propose(run.schedule.seed);
@@ -390,15 +406,16 @@ class Searcher {
         require_drawn_fault(result, drawn);
         if (repeat_earlier(run, trial)) return;
         const bool point = !drawn.empty() && run.proposal.items[0].connection;
-        if (point && points_.choose_again(result, options_))
+        if (point && !points_.note(run.proposal.items[0], trial)) {
+            if (only_points()) --random_started_;
             return Trials::discard(trial.directory);
+        }
         const bool counts = result.verdict == Verdict::pass || failed;
         count_faults(run.proposal, drawn, result, counts);
         // A node that crashes by itself and starts again has met a `restart`.
         disturbed_ |= counts && (was_disturbed(result) ||
                                  std::ranges::any_of(trial.accepted, &Symptom::is_exit));
         broken_in_a_row_ = !counts && result.verdict >= Verdict::stuck ? broken_in_a_row_ + 1 : 0;
-        if (point) points_.note(run.proposal.items[0], trial);
         const bool instructive = !point && (counts || result.verdict == Verdict::vacuous);
         const std::uint64_t found = instructive ? guide_.learn(run.proposal, drawn, result) : 0;
         const bool kept =
@@ -467,8 +484,7 @@ class Searcher {
             report_.warnings.push_back(key_trial_warning(result)); // however many there are
         }
         for (const std::string& warning : result.warnings) {
-            if (report_.warnings.size() < 4 || result.tracing.worker_crashes.contains(warning))
-                warn(warning);
+            if (report_.warnings.size() < 4) warn(warning);
         }
         for (const OutsideFile& file : result.outside_files)
             if (file.read_after_cut) spared_data_ = file.path;
@@ -484,11 +500,10 @@ class Searcher {
             Trials::discard(trial.directory);
         }
         options_.run.progress(fmt::format(
-            "run {}{}, seed {}: {}{}{}{}{}", run.number,
-            timed() ? "" : fmt::format("/{}", checklist_.size() + share() + extra_runs_),
-            format_seed(run.seed), to_string(run.verdict), run.faults.empty() ? "" : "; ",
+            "run {}{}, seed {}: {}{}{}{}{}", run.number, total(), format_seed(run.seed),
+            to_string(run.verdict), run.faults.empty() ? "" : "; ",
             strings::joined(run.faults, "; "), run.origin.empty() ? "" : "; from " + run.origin,
-            found == 0 ? "" : "; " + strings::counted(found, "new behaviour")));
+            found == 0 ? "" : "; " + strings::counted(found, "new event")));
         if (run.verdict == Verdict::vacuous || run.verdict == Verdict::invalid)
             options_.run.progress("  " + run.reason);
         for (const Symptom& one : trial.accepted)
@@ -562,6 +577,9 @@ class Searcher {
         if (gave_up())
             report_.reasons.emplace_back("the search stopped, since the cluster does not work");
         if (report_.verdict != Verdict::pass) return;
+        // Beside the faults of a cluster, the requests get only a share of the runs.
+        if (const std::string unreached = points_.unreached(); !unreached.empty())
+            only_points() ? add(Verdict::vacuous, unreached) : warn(unreached);
         if (started_ - random_started_ < checklist_.size())
             warn("the time ran out before the end of the checklist; allow a longer --duration");
         if (options_.faults > 0 && !guide_.has_forced_failovers()) {
@@ -578,7 +596,7 @@ class Searcher {
             if (const auto failed = failed_calls_.find(kind.kind); failed != failed_calls_.end()) {
                 add(Verdict::vacuous,
                     "the procedure " + kind.kind + " never succeeded: " + failed->second);
-            } else if (!options_.kinds.empty() && !is_uniform(file_, options_.kinds)) {
+            } else if (listed_) {
                 add(Verdict::vacuous, "no fault of the kind " + kind.kind + " fired");
             }
         }
@@ -588,6 +606,7 @@ class Searcher {
     const ScenarioFile& file_;
     std::vector<Kind> kinds_;
     TrafficPoints& points_;
+    const bool listed_ = points_.listed() || std::ranges::any_of(kinds_, &Kind::listed);
     std::vector<ChecklistEntry> checklist_ = checklist_for(file_, kinds_, options_);
     Guide guide_;
     Trials trials_;
@@ -639,12 +658,13 @@ Result<SearchReport> search(const SearchOptions& options) {
             Errc::invalid_argument, 0,
             fmt::format("--runs {} leaves no run for shard {}", options.runs, options.shard)};
     }
+    const Result<void> power = file.allow_power_cuts();
     std::vector<Kind> kinds;
     if (options.faults > 0) {
         PROMTACT_TRY_ASSIGN(kinds, choose_kinds(file, options.kinds));
         PROMTACT_TRY(keep_kinds_for(tests, kinds));
     }
-    TrafficPoints points(kinds);
+    TrafficPoints points(kinds, options);
     std::string known;
     if (!options.accept.empty()) {
         PROMTACT_TRY_ASSIGN(known, read_text_file(options.accept, Bytes{1U << 20}));
@@ -661,6 +681,7 @@ Result<SearchReport> search(const SearchOptions& options) {
     if (tests) {
         PROMTACT_TRY_ASSIGN(report, run_baseline(file, used, points));
     }
+    report.limits = limits_of(file, kinds, power);
     file.allow_length(options.longest_run);
     PROMTACT_TRY_ASSIGN(
         report, Searcher(used, file, std::move(kinds), points, entries, report).run());

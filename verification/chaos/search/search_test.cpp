@@ -112,8 +112,7 @@ TEST_F(ChaosSearch, AFaultOfTheFileAndEachListedKindMustFire) {
     options.kinds = "crash=1000000,pause";
     const SearchReport report = searched("p");
     EXPECT_EQ(report.verdict, Verdict::vacuous);
-    EXPECT_THAT(to_text(report), HasSubstr("fired/drawn: crash 12/12\n  not covered: pause"));
-    EXPECT_THAT(to_text(report), HasSubstr("no power cuts were drawn"));
+    EXPECT_THAT(to_text(report), HasSubstr("faults injected: 12 crash\n  not covered: pause"));
 }
 
 TEST_F(ChaosSearch, ShrinkingKeepsTheKindOfViolationAndCountsOnlyReruns) {

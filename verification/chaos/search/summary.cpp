@@ -15,6 +15,7 @@
 #include "chaos/run/phases_internal.hpp"
 #include "chaos/verdict/node_names_internal.hpp"
 #include "chaos/verdict/outage_internal.hpp"
+#include "chaos/verdict/summary_lines_internal.hpp"
 #include "checklist_internal.hpp"
 
 namespace promtact::chaos {
@@ -43,23 +44,24 @@ struct AimedRuns {
     }
 };
 
+// Log lines and file calls that are still new near the end suggest a longer search.
 std::string behaviours_text(const SearchReport& report) {
-    std::uint64_t total = 0;
     std::uint64_t last_ns = 0;
-    for (const SearchRun& run : report.runs) {
-        total += run.new_behaviours;
+    for (const SearchRun& run : report.runs)
         if (run.new_behaviours > 0) last_ns = run.end_ns;
-    }
-    if (total == 0) return {};
+    if (last_ns == 0 || report.failure) return {};
     return fmt::format(
-        "  behaviours: {}, the last new one after {} s; aimed runs: {}\n", total,
-        last_ns / 1'000'000'000, AimedRuns(report).runs);
+        "  the last new log line or file call came after {} of {} s\n", last_ns / 1'000'000'000,
+        report.duration_ns / 1'000'000'000);
 }
 
+// After a failure, the rows that the search did not reach say nothing.
 std::string checklist_text(const SearchReport& report) {
     std::string text = report.checklist.empty() ? "" : "checklist:\n";
-    for (const ChecklistRow& row : report.checklist)
-        text += "  " + with_names(row_text(row), report.node_names) + "\n";
+    for (const ChecklistRow& row : report.checklist) {
+        if (row.verdict || !report.failure)
+            text += "  " + with_names(row_text(row), report.node_names) + "\n";
+    }
     return text;
 }
 
@@ -94,8 +96,7 @@ std::string covered_text(const SearchReport& report) {
     for (const KindCoverage& kind : report.kinds) {
         if (kind.fired == 0 && std::ranges::count(missing, kind.kind) == 0)
             missing.push_back(kind.kind);
-        if (kind.fired > 0)
-            fired.push_back(fmt::format("{} {}/{}", kind.kind, kind.fired, kind.drawn));
+        if (kind.fired > 0) fired.push_back(fmt::format("{} {}", kind.fired, kind.kind));
     }
     std::string text = fmt::format(
         "covered: {} ({}), {}\n", counted(report.runs.size(), "run"),
@@ -104,17 +105,18 @@ std::string covered_text(const SearchReport& report) {
                             : "by the test's exit code; no history was checked");
     if (report.kinds.empty() && !report.loopback)
         text += "  no random faults were added; see --faults\n";
-    if (!fired.empty()) text += "  fired/drawn: " + strings::joined(fired) + "\n";
-    if (!missing.empty()) text += "  not covered: " + strings::joined(missing) + "\n";
-    const auto is_power = [](const KindCoverage& one) { return one.kind == "power"; };
-    if (!report.kinds.empty() && !report.loopback && std::ranges::none_of(report.kinds, is_power))
-        text += "  no power cuts were drawn; they need cluster.disk, or --weights with power\n";
-    if (report.cuts > 0) {
+    if (!fired.empty() && !report.loopback)
+        text += "  faults injected: " + strings::joined(fired) + "\n";
+    if (!missing.empty() && !report.failure)
+        text += "  not covered: " + strings::joined(missing) + "\n";
+    for (const std::string& limit : report.limits)
+        if (!report.failure) text += "  " + limit + "\n";
+    if (report.cuts > 0 && !report.failure) {
         text += fmt::format(
             "  power cuts: {}, of which {} met unsynced writes\n", report.cuts,
             report.harmful_cuts);
     }
-    if (const std::uint64_t ms = report.reaction_ns / 1'000'000; ms > 0)
+    if (const std::uint64_t ms = report.reaction_ns / 1'000'000; ms > 0 && !report.failure)
         text += fmt::format("  the cluster replaces a node in {} ms\n", ms);
     for (const auto& [node, count] : report.restarts) {
         text += with_names(
@@ -161,10 +163,10 @@ std::optional<Outage> longest_of(const SearchReport& report, RunPeriod period) {
 
 std::string failure_text(const SearchFailure& failure, const SearchReport& report) {
     std::string text = fmt::format(
-        "found: {}{}, with seed {} after {} s\n", failure.violation,
-        failure.file_system.empty() ? "" : " on " + failure.file_system, format_seed(failure.seed),
+        "found: {}{}, in run {} after {} s\n", failure.violation,
+        failure.file_system.empty() ? "" : " on " + failure.file_system, failure.run,
         failure.found_ns / 1'000'000'000);
-    text += output_text(failure.test_output);
+    if (&failure == &*report.failure) text += output_text(failure.test_output);
     text += fmt::format(
         "shrinking: {} of {} left after {}{}\n", failure.faults.size() + failure.actions.size(),
         counted(failure.original_faults, "fault"), counted(failure.shrink_runs, "run"),
@@ -183,7 +185,12 @@ std::string failure_text(const SearchFailure& failure, const SearchReport& repor
             "  another schedule, with {}: {}\n", counted(other->faults, "fault"), share(*other));
     }
     if (2 * failure.reruns.reproduced < failure.reruns.count)
-        text += "  a pass does not show a fix; another --seed may find a more reliable failure\n";
+        text +=
+            report.loopback
+                ? "  the test itself may be flaky, or depend on what earlier runs left behind\n"
+                : "  a pass does not show a fix; another --seed may find a more reliable failure\n";
+    if (failure.cuts_power)
+        text += "  if the servers need not survive a power cut, search with --weights power=0\n";
     if (const auto& real = failure.on_ext4) {
         text += "on ext4: " + share(*real);
         text += real->reproduced > 0 ? "\n" : "; so far only the POSIX model shows it\n";
@@ -194,10 +201,10 @@ std::string failure_text(const SearchFailure& failure, const SearchReport& repor
             : " --runs 1 --shrink-time 0 --reruns 0 --out chaos-rerun --accept " +
                   shell_word(failure.accept_file.string());
     return text + fmt::format(
-                      "rerun: promtact chaos -c {} --yes-really{}\nas drawn: {}\nreport: {}\n",
+                      "rerun: promtact chaos -c {} --yes-really{}\nreport: {}\n",
                       shell_word(failure.scenario.string()),
                       (report.sudo ? " --sudo" : "") + flags + after_dashes(report.test),
-                      failure.original.string(), (failure.report / "report.html").string());
+                      (failure.report / "report.html").string());
 }
 
 void write_failure(JsonWriter& json, const SearchFailure& failure) {
@@ -271,8 +278,11 @@ void write_findings(JsonWriter& json, const SearchReport& report) {
 } // namespace
 
 std::string to_text(const SearchReport& report) {
-    std::string text = covered_text(report) + outage_text(report) + output_text(report.test_output);
+    std::string text = verdict_text(
+        report.verdict, report.reasons,
+        report.failure ? report.failure->causes : std::vector<std::string>{}, report.node_names);
     if (!report.node_names.empty()) text += "nodes: " + names_legend(report.node_names) + "\n";
+    text += output_text(report.test_output);
     if (report.failure) text += failure_text(*report.failure, report);
     for (const SearchFailure& failure : report.other_failures)
         text += failure_text(failure, report);
@@ -283,16 +293,11 @@ std::string to_text(const SearchReport& report) {
             group.accepted ? "accepted; " : "", counted(group.runs.size(), "run"),
             group.runs.at(0));
     }
+    text +=
+        covered_text(report) + (report.failure ? "" : outage_text(report)) + checklist_text(report);
     for (const std::string& warning : report.warnings)
         text += "warning: " + with_names(warning, report.node_names) + "\n";
-    text += fmt::format("verdict: {}\n", to_string(report.verdict));
-    for (const std::string& reason : report.reasons)
-        text += "  " + with_names(reason, report.node_names) + "\n";
-    if (report.failure) {
-        for (const std::string& cause : report.failure->causes)
-            text += "  " + with_names(cause, report.node_names) + "\n";
-    }
-    return text + checklist_text(report);
+    return text;
 }
 
 std::string to_json(const SearchReport& report, const SearchOptions& options) {
@@ -301,6 +306,7 @@ std::string to_json(const SearchReport& report, const SearchOptions& options) {
     json.field("verdict", to_string(report.verdict));
     json.strings("reasons", report.reasons);
     json.strings("warnings", report.warnings);
+    json.strings("limits", report.limits);
     json.field("name", report.name);
     json.strings("node_names", report.node_names);
     write_outage(json, longest_of(report, &SearchRun::outage), longest_of(report, &SearchRun::gap));

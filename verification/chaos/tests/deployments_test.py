@@ -30,6 +30,7 @@ def outcome(call, *arguments):
 def meet(name, count):
     open(f"{name}-{me}", "w").close()
     until(lambda: all(os.path.exists(f"{name}-{n + 1}") for n in range(count)))
+os.chdir("out/config")  # which the test shares
 until(lambda: os.path.exists("go"))
 """
 LOOKUP_C = r"""
@@ -72,7 +73,7 @@ class Deployments(Case):
         (self.home / "node.py").write_text(
             PRELUDE + code + f"\nmeet('checked', {count}); open('done', 'w'); time.sleep(600)")
         run = self.chaos({"command": [*PYTHON, "node.py", "{id}"], **cluster},
-                         ": >../go; " + wait_for("../done"), nodes=count, faults=faults)
+                         ": >config/go; " + wait_for("config/done"), nodes=count, faults=faults)
         return self.finish(run, 0)
 
     def in_private_mounts(self, preparation, **scenario):
@@ -94,12 +95,12 @@ class Deployments(Case):
                   for word in ("follower", "dcs:follower")]
         faults.append({"type": "restart", "nodes": "dcs:leader",
                        "on": {"event": "end", "of": "stop"}})
-        script = "[ ! -e {data}/up ] || : >again-{id}; : >{data}/up; echo {peers}; exec sleep 600"
+        script = "[ ! -e {data}/up ] || : >{data}/again; : >{data}/up; echo {peers}; exec sleep 600"
         cluster = {"command": ["sh", "-c", script], "roles": roles, "peer": "{hostname}",
                    "ready": {"command": ["test", "-e", "{data}/up"]}, "actions": [
                        {"name": "stop", "type": "stop", "nodes": "db:leader", "start": 1,
                         "end": 2}]}
-        self.finish(self.chaos(cluster, wait_for("../again-3", "../again-4"), nodes=5,
+        self.finish(self.chaos(cluster, wait_for("data/3/again", "data/4/again"), nodes=5,
                                faults=faults), 0, "role dcs: nodes 2,3,5; led by 3")
         report = self.report()
         self.assertEqual([one["name"] for one in report["faults"]],
@@ -153,13 +154,14 @@ assert (gethostname(), lookup("all_of.us")) == ("N1", ["192.0.2.1"])
                        env={**os.environ, "GOCACHE": str(self.home / "cache/go")})
         make_root(self.home / "root", "1")
         (self.home / "root/etc/resolv.conf").symlink_to("/run/absent")
-        script = (wait_for("go") + "for name in n1 pair n2; do ./lookup $name; done; "
-                  ": >done-{id}; exec sleep 600")
+        script = (wait_for("{config}/go") + "for name in n1 pair n2; do ./lookup $name; done; "
+                  ": >{config}/done; exec sleep 600")
         cluster = {"command": ["sh", "-c", script], "hostname": "n{id}",
                    "env": {"GODEBUG": "netdns=go"}, "overrides": [
                        {"nodes": [1, 2], "command": IDLE, "aliases": ["pair"]},
                        {"nodes": 4, "root": "root"}]}
-        self.finish(self.chaos(cluster, ": >../go; " + wait_for("../done-3", "../done-4"), nodes=4,
+        test = ": >config/3/go >config/4/go; " + wait_for("config/3/done", "config/4/done")
+        self.finish(self.chaos(cluster, test, nodes=4,
                                faults=[{"type": "dns", "nodes": [3, 4], "names": ["n2"],
                                         "mode": "missing"}]), 0)
         for node in ("node-3", "node-4"):
@@ -238,12 +240,13 @@ assert time.monotonic() - wall > 1.5
         self.assertEqual((self.report()["verdict"], len(self.report()["reasons"])), ("vacuous", 3))
 
     def test_the_limit_ends_and_the_cgroup_goes_even_after_a_kill(self):
-        script = "grep -o 'promtact-cpu.*' /proc/self/cgroup >name; mv name group; exec sleep 600"
+        script = ("cd {config}; grep -o 'promtact-cpu.*' /proc/self/cgroup >name; mv name group; "
+                  "exec sleep 600")
         for killed in (False, True):
             run = self.chaos(
                 {"command": ["sh", "-c", script]}, ": >../began; " + wait_for("../end"),
                 faults=[{"type": "cpu", "nodes": 1, "share": 10000, "end": 0 if killed else 1}])
-            files = [self.home / name for name in ("group", "began")]
+            files = [self.out / "config/1/group", self.home / "began"]
             while not all(map(pathlib.Path.exists, files)):
                 if run.poll() is not None:
                     self.finish(run, 77)

@@ -10,7 +10,7 @@ from script_fixture import Case, main, make_root
 # The command that creates `go` starts after the faults of step 0 are armed.
 PYTHON = """
 import ctypes, os, select, signal, socket, sys, threading, time
-while not os.path.exists("go"):
+while not os.path.exists(sys.argv[2] + "/go"):
     time.sleep(0.01)
 os.chdir(sys.argv[1])
 def create(name): return os.open(name, os.O_CREAT | os.O_WRONLY | os.O_APPEND)
@@ -20,7 +20,7 @@ time.time()
 print("done")
 time.sleep(600)
 """
-UNTIL_DONE = "touch ../go; until grep -q ^done logs/node-1.log; do sleep 0.05; done; rm ../go"
+UNTIL_DONE = "touch config/1/go; until grep -q ^done logs/node-1.log; do sleep 0.05; done"
 CLOCK = {"type": "clock", "nodes": 1, "jump": "1s"}
 # Each incarnation takes one step.
 STEPS = """
@@ -42,7 +42,8 @@ def at(event, match, fault="restart", **on):
 
 class HeldCalls(Case):
     def run_node(self, script, faults, *phrases, code=0, **cluster):
-        cluster.setdefault("command", ["/usr/bin/python3", "-uSBc", PYTHON % script, "{data}"])
+        cluster.setdefault("command", ["/usr/bin/python3", "-uSBc", PYTHON % script, "{data}",
+                                       "{config}"])
         self.finish(self.chaos(cluster, UNTIL_DONE, faults=faults, steps=60000), code, *phrases)
 
     def held(self):
@@ -110,7 +111,7 @@ print(libc.epoll_wait(poll.fileno(), ctypes.create_string_buffer(16), 1, 200))""
         shutil.copy(shutil.which("busybox"), root / "usr/bin")
         (root / "link").symlink_to("/run/promtact-node/data")
         self.home.chmod(0o755)
-        script = """until [ -e go ]; do sleep 0.02; done; cd /usr
+        script = """until [ -e {config}/go ]; do sleep 0.02; done; cd /usr
             [ -e /link/d ] || { busybox mkdir /link/d; : >../link/d/a; : >/link/d/b; }
             echo /link/d/*; echo done; exec sleep 600"""
         self.run_node("", [at("create", "d/a")], command=["busybox", "sh", "-c", script],

@@ -244,11 +244,16 @@ class Link(Live):
             check(7000, True)
             chaos("set --cut")
             chaos("heal --port 7000", 2)
-            """, "at most 32", "this run is one link", "cannot be healed for one", "xdp-drop=1")
+            """, "at most 32", "this run is one link", "cannot be healed for one", "xdp-drop=1",
+                  "verdict: vacuous", code=1)
 
-    def test_an_untouched_test_gets_a_warning_and_keeps_its_exit_code(self):
-        warning = "warning: no packet met a fault"
-        self.link("--delay 25ms", "check(7000, True)", warning, "add --loopback")
+    def test_an_untouched_test_is_vacuous_unless_it_fails_or_chance_has_spared_it(self):
+        warning = "no packet met the fault"
+        self.link("--delay 25ms", "check(7000, True)", "verdict: vacuous", warning,
+                  "add --loopback", code=1)
+        self.link("--loopback --delay 1ms", "check(7000, True); chaos('set --cut')",
+                  warning + " --cut", code=1)
+        self.link("--loopback --loss 0.0001 --port 7000,7001", "check(7000, True)", "loss=0")
         self.link("--loopback --cut --port 1", "check(7000, True); sys.exit(9)", warning,
                   "other ports", code=9)
 

@@ -194,7 +194,7 @@ class Sudo(Host):
                 "ulimit -Sn; ls /proc/self/fd; env | grep -vi no_proxy | sort")
         plain = self.finish(self.as_user("sh", "-c", show), 0, SECRET, "4301 4302")
         script = f"({show}) >seen; promtact chaos set --cut"
-        self.finish(self.sudo("--loopback", "sh", "-ec", script), 0, "in force: --cut")
+        self.finish(self.sudo("--loopback", "sh", "-ec", script), 1, "in force: --cut", "vacuous")
         self.assertEqual((self.project / "seen").read_text(), plain)
         self.assertNotIn("MINE", (self.home / "sudo.log").read_text())
 

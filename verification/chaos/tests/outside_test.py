@@ -50,11 +50,12 @@ class OutsideFiles(Case):
         for end, code, verdict in ((":", 0, "pass"), ("false", 1, "fail")):
             self.finish(self.run_nodes(start, "echo >&3; echo >&4", end, starts=3,
                                        faults=({**POWER, "times": 2},)),
-                        code, f": `/tmp/log`{names}\nverdict: {verdict}")
+                        code, f": `/tmp/log`{names}\n", f"verdict: {verdict}")
 
     def test_a_failure_that_shared_or_earlier_data_explains_is_withdrawn(self) -> None:
         self.finish(self.run_nodes(":", "echo >>db; read v <db", "false", nodes=2), 1,
                     "verdict: invalid", "several nodes shared")
+        (self.far / "db").write_text("\n")
         self.finish(self.run_nodes("read v <db", "echo >>db", "false", starts=1), 1,
                     "verdict: invalid", "started with earlier data")
         self.finish(self.run_nodes(":", "echo >>db; read v <db", "false", nodes=2, root="root"), 1,

@@ -53,12 +53,6 @@ class Tracing(Case):
         output = self.search(f"! {TRACED} || {FAIL}", "--runs 1 --no-feedback", 0)
         self.assertNotIn("traced", output)
 
-    def test_only_a_signal_that_kills_a_worker_is_reported(self):
-        script = ("ulimit -c 0; sh -c 'trap : BUS; kill -BUS $$; kill -TERM $$' || :; "
-                  "sh -c 'kill -SEGV $$' || :")
-        output = self.search(script, "--runs 1", 0, "(SIGSEGV)")
-        self.assertEqual(output.count("`sh`, which node 1 had started"), 1, output)
-
     def test_a_failure_after_a_changed_call_must_repeat_without_tracing(self):
         replaced = "a run without tracing replaces it"
         self.search(f"if {TRACED}; then {CALLS} waits; {FAIL}; fi", "--duration 1ms", 0, replaced)

@@ -85,12 +85,13 @@ class Verdicts(Case):
         # The first write waits for the test, which freezes the runner meanwhile.
         script = self.home / "client.sh"
         script.write_text(script.read_text().replace(
-            """*'"write"'*)""", """*'"write"'*) : >asked; until [ -e go ]; do sleep 0.02; done;"""))
+            """*'"write"'*)""", """*'"write"'*) : >"$1/asked"
+              until [ -e "$1/go" ]; do sleep 0.02; done;"""))
         run = self.chaos(server(":", maxOutage="4s", client={**CLIENT, "rate": 20}), steps=800)
-        while not (self.home / "asked").exists() and run.poll() is None:
+        while not (self.out / "data/1/asked").exists() and run.poll() is None:
             time.sleep(0.01)
         run.send_signal(signal.SIGSTOP)
-        (self.home / "go").touch()
+        (self.out / "data/1/go").touch()
         time.sleep(4.5)
         run.send_signal(signal.SIGCONT)
         self.finish(run, 5, "the host stalled the run")

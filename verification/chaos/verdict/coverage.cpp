@@ -159,7 +159,8 @@ std::vector<std::string> find_gaps(const Report& report, std::span<const workloa
         const bool reads = std::ranges::any_of(
             mixes, [](const workload::Mix& mix) { return mix.reads.value > 0; });
         const std::uint64_t served = node.reads + node.updates + (reads ? 0 : node.read_back);
-        if (served == 0 && node.has_clients && !node.may_decline && !was_kept_away(report, id))
+        const bool may_refuse = node.may_decline || covered.followers_refuse;
+        if (served == 0 && node.has_clients && !may_refuse && !was_kept_away(report, id))
             gaps.push_back("no operation of the workload succeeded on node " + std::to_string(id));
     }
     if (cut_too_early(report)) gaps.emplace_back("no write was acknowledged before a power cut");
@@ -182,6 +183,7 @@ void conclude_key_trial(Report& report) {
 }
 
 std::string describe_idle_nodes(const Report& report) {
+    if (report.coverage.followers_refuse) return "; the followers refuse requests";
     std::string text;
     for (std::uint32_t id = 1; id <= report.coverage.nodes.size(); ++id) {
         const NodeCoverage& node = report.coverage.nodes[id - 1];

@@ -19,6 +19,7 @@
 #include "deployment/roles_internal.hpp"
 #include "deployment_report_internal.hpp"
 #include "faults/actions_internal.hpp"
+#include "faults/request_command_internal.hpp"
 #include "findings_internal.hpp"
 #include "headline_internal.hpp"
 #include "hosted/session_internal.hpp"
@@ -26,6 +27,7 @@
 #include "outage_internal.hpp"
 #include "output_internal.hpp"
 #include "run/phases_internal.hpp"
+#include "summary_lines_internal.hpp"
 #include "violations_internal.hpp"
 
 namespace promtact::chaos {
@@ -440,9 +442,10 @@ std::string FaultReport::name() const {
     if (connection) {
         const bool cuts = connection->mode == ConnectionMode::truncated_reply;
         return fmt::format(
-            "{}{} at request {}", to_string(connection->mode),
+            "{}{} at {}", to_string(connection->mode),
             cuts ? " after " + strings::counted(connection->bytes, "byte") : "",
-            connection->request);
+            connection->command ? request_name(*connection->command, connection->request)
+                                : fmt::format("request {}", connection->request));
     }
     std::string text = std::string(type_of(*this)) + strength(fault);
     if (detail) text.append(" ").append(detail_parameters(*detail));
@@ -479,21 +482,25 @@ std::string FaultReport::evidence() const {
 }
 
 std::string to_text(const Report& report) {
-    std::string text;
+    constexpr std::size_t fault_lines_max = 10;
+    std::string text =
+        verdict_text(report.verdict, report.reasons, report.causes, report.node_names);
+    std::vector<std::string> faults;
     for (const FaultReport& fault : report.faults) {
         const std::string window = fmt::format(
             "{:.2f}-{:.2f} s", static_cast<double>(fault.begin_ns) / 1e9,
             static_cast<double>(fault.end_ns) / 1e9);
-        text += fmt::format(
-            "{:<24} {:>15}  {}\n", fault.name(), fault.started ? window : "",
-            evidence_with_names(fault, report));
+        faults.push_back(fmt::format(
+            "{:<24} {:>15}  {}", fault.name(), fault.started ? window : "",
+            evidence_with_names(fault, report)));
         for (const auto& [node, changes] : changes_by_node(fault, 4))
-            text += fmt::format("  node {}: {}\n", node, changes);
+            faults.push_back(fmt::format("  node {}: {}", node, changes));
     }
+    if (!faults.empty()) text += "faults:\n" + first_lines(faults, fault_lines_max, {});
     text += actions_text(report);
     if (!report.node_names.empty()) text += "nodes: " + names_legend(report.node_names) + "\n";
-    for (const std::string& exit : report.allowed_exits)
-        text += "allowed: " + exit + "\n";
+    if (!report.allowed_exits.empty())
+        text += "allowed:" + first_lines(report.allowed_exits, 3, {}).substr(1);
     for (const RoleReport& role : report.roles)
         text += "role " + role.role.name + ": " + describe_role(role) + "\n";
     if (!report.leaders.empty()) text += fmt::format("leader changes: {}\n", report.leader_changes);
@@ -520,12 +527,6 @@ std::string to_text(const Report& report) {
     if (report.gap) text += "longest gap: " + describe_outage(report.gap) + "\n";
     for (const std::string& warning : report.warnings)
         text += "warning: " + with_names(warning, report.node_names) + "\n";
-    text += fmt::format("verdict: {}\n", to_string(report.verdict));
-    for (const std::string& reason : report.reasons)
-        text += "  " + with_names(reason, report.node_names) + "\n";
-    if (!report.causes.empty()) text += "evidence:\n";
-    for (const std::string& cause : report.causes)
-        text += "  " + with_names(cause, report.node_names) + "\n";
     return text;
 }
 

@@ -58,12 +58,18 @@ std::string entry_of(std::string_view word, std::string_view detail) {
 }
 
 // A test runner has one exit code for all failures, so these are told apart by what was hit.
-std::string connection_hit(const Report& report) {
-    for (const FaultReport& fault : report.faults) {
-        if (fault.request)
-            return fmt::format(" {} {}", to_string(fault.connection->mode), fault.request->verb);
-    }
-    return {};
+Symptom symptom_of_test(
+    const Report& report, std::string title, std::string_view word, const std::string& code) {
+    const auto hit = std::ranges::find_if(
+        report.faults, [](const FaultReport& one) { return one.request.has_value(); });
+    if (hit == report.faults.end()) return {std::move(title), entry_of(word, code)};
+    const auto entry = [&](const std::string& command) {
+        return entry_of(
+            word, fmt::format("{} {} {}", code, to_string(hit->connection->mode), command));
+    };
+    const TestRequest& request = *hit->request;
+    return {
+        std::move(title), entry(request.bytes > 0 ? request.command : ""), "", entry(request.word)};
 }
 
 bool has_ground(const Report& report, Verdict verdict) {
@@ -93,8 +99,7 @@ std::vector<Symptom> symptoms_of(const Report& report) {
     if (report.history.operations.empty() && report.violations.empty() && !report.program &&
         !report.command_end_ns)
         return {};
-    if (report.verdict == Verdict::stuck)
-        return {{"stuck", entry_of("stuck", connection_hit(report))}};
+    if (report.verdict == Verdict::stuck) return {symptom_of_test(report, "stuck", "stuck", "")};
     if (report.verdict != Verdict::fail) return {};
     std::vector<Symptom> all;
     const auto add = [&all](const Symptom& one) {
@@ -117,7 +122,7 @@ std::vector<Symptom> symptoms_of(const Report& report) {
     for (const NodeExit& one : report.exits)
         add(symptom_of(one));
     if (const int code = report.command_exit.value_or(0); code != 0)
-        add({"a failed test", entry_of("test", std::to_string(code) + connection_hit(report))});
+        add(symptom_of_test(report, "a failed test", "test", std::to_string(code)));
     // Any other failure can cause an outage, and a broken client can make a cluster look stuck.
     for (const Violation& one : report.violations)
         add(symptom_of(one));
@@ -147,7 +152,8 @@ bool AcceptEntry::matches(std::string_view entry) const {
 }
 
 bool AcceptEntry::accepts(const Symptom& symptom) const {
-    return matches(symptom.entry) || (symptom.is_exit() && matches(symptom.unplaced));
+    return matches(symptom.entry) || (symptom.is_exit() && matches(symptom.unplaced)) ||
+           (!symptom.released.empty() && matches(symptom.released));
 }
 
 std::optional<std::string> AcceptEntry::warning_about(const Symptom& symptom) const {

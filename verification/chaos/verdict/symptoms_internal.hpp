@@ -12,6 +12,7 @@ struct Symptom {
     std::string title{};    // "node exit"
     std::string entry{};    // "exit main 2 panic: index N out of range @ main.get"
     std::string unplaced{}; // of an exit: its entry without the place in the code
+    std::string released{}; // after a connection fault: its entry as 0.9.0 printed it
 
     [[nodiscard]] bool is_exit() const { return !unplaced.empty(); }
     friend bool operator==(const Symptom&, const Symptom&) = default;

@@ -46,6 +46,8 @@ class PortProgram {
     [[nodiscard]] bool only_refused(std::uint16_t port) const noexcept;
 
     [[nodiscard]] std::uint64_t fired(std::uint32_t slot) const noexcept;
+    /// The packets that the rule has decided on, also those that chance or another rule spared it.
+    [[nodiscard]] std::uint64_t seen(std::uint32_t slot) const noexcept;
     /// Whether the slot has a rule for a port, and that has stopped a packet of the link.
     [[nodiscard]] bool
     hit_port(std::uint32_t slot, std::uint32_t from, std::uint32_t to) const noexcept;

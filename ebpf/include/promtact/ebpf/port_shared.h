@@ -74,6 +74,7 @@ struct promtact_port_table {
     promtact_u64 diverted;
     promtact_u64 errors; /* decisions that could not be carried out exactly */
     promtact_u64 fired[PROMTACT_PORT_RULES];
+    promtact_u64 seen[PROMTACT_PORT_RULES];    /* with PROMTACT_REACH_BY_KIND, hit or not */
     promtact_u64 packets[PROMTACT_PORT_LINKS]; /* also the index of the link's next packet */
     struct promtact_rule rules[PROMTACT_PORT_RULES];
     /* A rule's state on each link: the chain of a burst, or 1 once a closed port has been hit. */

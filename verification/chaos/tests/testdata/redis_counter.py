@@ -18,7 +18,7 @@ class Client:
         self.buffer = b""
 
     def attempt(self, command: str) -> int:
-        self.connection = self.connection or socket.create_connection(("127.0.0.1", 6379))
+        self.connection = self.connection or socket.create_connection(("127.0.0.1", 6379), 3)
         self.connection.sendall(command.encode() + b"\r\n")
         while b"\r\n" not in self.buffer:
             if not (data := self.connection.recv(4096)):
@@ -30,7 +30,7 @@ class Client:
     def call(self, command: str) -> int:
         try:
             return self.attempt(command)
-        except ConnectionError:
+        except OSError:
             self.connection = None
             if BUG != "keeps-half":
                 self.buffer = b""

@@ -35,7 +35,8 @@ struct LinkOptions {
 };
 
 /// Holds the link until the command exits or, without one, until an interrupt. Returns the exit
-/// code. Errors: invalid_argument naming the flag; denied; unsupported
+/// code, or 1 if it succeeded although a fault met no packet. Errors: invalid_argument naming the
+/// flag; denied; unsupported
 Result<int> run_link(const LinkOptions& options);
 
 /// The scenario of a search on a private localhost, from the flags "forward" and "port".
@@ -49,6 +50,9 @@ Result<std::string> loopback_scenario(FaultFlags flags);
 Result<std::string> set_faults(std::uint64_t run, const FaultFlags& flags);
 /// Like set_faults(). The flags can only narrow which faults end.
 Result<std::string> heal_faults(std::uint64_t run, const FaultFlags& flags);
+/// Tells the run that the caller is inside where faults at its requests begin or end. It does
+/// nothing without such a run, so that a test runs anywhere. Errors: refused, timeout
+Result<void> mark_faults(bool begin);
 /// The network namespace at the far end of a link. Errors: as set_faults()
 Result<UniqueFd> open_peer(std::uint64_t run);
 

@@ -129,6 +129,8 @@ class Network {
 
     /// The number of packets that the fault has dropped, copied, corrupted, reset or delayed.
     [[nodiscard]] std::uint64_t fired(std::uint32_t id) const;
+    /// Whether it has fired, or decided on a packet that it then spared, as a loss mostly does.
+    [[nodiscard]] bool met_packet(std::uint32_t id) const;
     /// The links on which close_port() has stopped a packet.
     [[nodiscard]] HostLinks cut_links(std::uint32_t id) const;
     [[nodiscard]] NetworkStatistics statistics() const;

@@ -356,16 +356,35 @@ struct CpuFault {
 /// A fault that FaultKind lacks. Its Fault is a `link` for a port, and otherwise a `pause`.
 using FaultDetail = std::variant<DnsFault, PortFault, CpuFault>;
 
-/// What a ConnectionFault does. The first three reset both ends of the connection.
-enum class ConnectionMode : std::uint8_t { refusal, reset_request, lost_reply, truncated_reply };
+/// What a ConnectionFault does. The first three reset both ends of the connection, and the last
+/// two leave it open.
+enum class ConnectionMode : std::uint8_t {
+    refusal,
+    reset_request,
+    lost_reply,
+    truncated_reply,
+    no_reply,
+    late_reply
+};
 /// As a scenario spells it.
 std::string_view to_string(ConnectionMode mode) noexcept;
+
+/// Whether the client notices the fault only through its own timeout.
+constexpr bool withholds_reply(ConnectionMode mode) noexcept {
+    return mode >= ConnectionMode::no_reply;
+}
 
 /// Breaks one TCP connection of RunOptions::command. Its Fault is a `link` from the clients.
 struct ConnectionFault {
     ConnectionMode mode = ConnectionMode::refusal;
-    std::uint64_t request = 1; // it hits the first TestRequest that it can from this one on
-    std::uint32_t bytes = 0;   // of a truncated reply, that arrive
+    /// With `command`, the TestRequest::occurrence that it hits. Without, it hits the first request
+    /// that it can from this TestRequest::number on.
+    std::uint64_t request = 1;
+    std::uint32_t bytes = 0; // of a truncated reply, that arrive
+    std::optional<std::string> command{};
+    bool after_begin = false; // requests count only from the test's first `chaos begin`
+
+    friend bool operator==(const ConnectionFault&, const ConnectionFault&) = default;
 };
 
 struct Plan {

@@ -28,11 +28,15 @@ struct TestRequest {
     std::uint64_t number = 0;     // over all connections, from 1
     std::uint64_t connection = 0; // from 1
     std::uint16_t port = 0;       // of the server
-    std::string verb{};           // a word in capitals near its start, such as "INCR"
-    std::uint64_t bytes = 0;      // 0 for an opening
+    /// Such as "INCR", "connect" for an opening, or empty if the protocol names none.
+    std::string command{};
+    std::uint64_t bytes = 0; // 0 for an opening
     std::uint64_t reply_bytes = 0;
+    /// Among the requests with its command, from 1. It is 0 outside of the test's marks.
+    std::uint64_t occurrence = 0;
+    std::string word{}; // what the accept files of 0.9.0 have in place of `command`
 
-    /// "request 7 (INCR, on connection 1 to port 6379)"
+    /// "request 7 (INCR on connection 1 to port 6379)"
     [[nodiscard]] std::string name() const;
 };
 
@@ -102,6 +106,7 @@ struct Coverage {
     std::uint64_t keys_written = 0;    // with any outcome
     std::vector<NodeCoverage> nodes{}; // from node 1; empty if a command replaced the workload
     std::uint64_t fresh_writes = 0;    // to keys that are written once; not among the other counts
+    bool followers_refuse = false;     // reads too, so only the leader is read back
 };
 
 /// An acknowledged update and a read that proves it gone, as indices into History::operations.
@@ -118,7 +123,7 @@ struct LostWrite {
 /// A process of a node that ended by itself and may not.
 struct NodeExit {
     std::uint32_t node = 0;
-    std::string process{};     // "main", or the name of a sidecar
+    std::string process{};     // "main", the name of a sidecar, or the program of a worker
     int code = 0;              // 128 + n after signal n
     std::uint64_t time_ns = 0; // when it was noticed
     std::string log_line{};    // that reads most like a cause, since the process last started
@@ -211,8 +216,6 @@ struct Tracing {
     bool only_observed = false; // nodes were traced, though no fault needed it
     bool changed_call = false;  // a signal that a node ignores may have changed one of its calls
     bool displaced = false;     // a traced node called ptrace itself
-    /// A warning for each program that a server started, and that died of SIGSEGV or the like.
-    std::set<std::string> worker_crashes{};
 };
 
 /// Where the wall time of a run went. The phases follow each other without gaps.
@@ -293,6 +296,7 @@ struct Report {
     std::vector<std::string> command_output{};
     /// The first 100,000, with a ConnectionFault, on loopback or with RunOptions::list_requests.
     std::vector<TestRequest> requests{};
+    bool after_begin = false; // the test's first mark was `chaos begin`, which `requests` follow
 
     /// Records a reason not to pass.
     void add(Verdict found, std::string reason);
@@ -308,7 +312,7 @@ struct RunOptions {
     std::function<void(const std::string&)> progress = [](const std::string&) {};
     std::function<bool()> interrupted = [] { return false; };
     bool observe = false;      // fill Report::events
-    bool repeated = false;     // discard what the run writes to the host's files outside `out`
+    bool repeated = false;     // in a search, which also discards what `command` writes
     bool observe_syncs = true; // with `observe`; it takes tracing every node
     /// Asked about log lines and named violations of clients. If it returns true, the run goes on
     /// and does not report the violation.

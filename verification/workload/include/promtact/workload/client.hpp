@@ -30,6 +30,9 @@ class Client {
     }
     /// The node's term (0 if it has no such notion) if it claims to be the leader.
     virtual Result<std::optional<std::uint64_t>> leader_term() = 0;
+    /// Whether the node itself answered the last leader_term(), and said that it does not lead.
+    /// Only then may it refuse requests, so a client that follows the leader returns false.
+    [[nodiscard]] virtual bool is_follower() const { return false; }
 };
 
 struct ServiceOptions {

@@ -140,6 +140,8 @@ class Driver {
     [[nodiscard]] std::vector<Claim> claims();
     /// Those that reach beyond begin(). Requires: stop() was called
     [[nodiscard]] std::vector<Tenure> tenures() const;
+    /// Whether only the leader answers reads, so that the other nodes are not read back.
+    [[nodiscard]] bool followers_refuse();
     /// The first error of any client.
     Result<void> status();
     [[nodiscard]] std::uint64_t now_ns() const noexcept;
@@ -157,6 +159,14 @@ class Driver {
         std::uint64_t answers = 0; // to other operations, since the last fresh key
         std::uint64_t next_ns = 0;
         bool any_written = false;
+    };
+    using Clock = std::chrono::steady_clock;
+    // A node whose latest status says that it does not lead.
+    struct Follower {
+        Clock::time_point since{};
+        bool read = false; // it has answered one that was sent after `since`
+        bool updated = false;
+        std::optional<Clock::time_point> refusing{}; // since then, although there was a leader
     };
     struct Worker {
         std::vector<Connection> connections{};
@@ -192,6 +202,13 @@ class Driver {
     void stop_waiting(Worker& worker);
     [[nodiscard]] std::vector<std::uint64_t> clients_of(std::uint32_t node) const;
 
+    // In followers.cpp.
+    Result<std::optional<std::uint64_t>> ask_status(Client& client, std::uint32_t node);
+    /// These two require that the mutex is held.
+    void note_answer(std::uint32_t node, const history::Operation& sent, bool updates);
+    bool refuses_reads(std::uint32_t node);
+    bool refuses_updates(std::uint32_t node);
+    Result<void> read_back_until_complete(Worker& worker);
     // In fresh_keys.cpp.
     static bool is_trial_value(std::string_view value);
     Result<std::uint64_t> write_fresh_key(Worker& worker);
@@ -248,7 +265,13 @@ class Driver {
     std::map<std::string, std::uint64_t> written_{}; // by key: when it was last known to be intact
     std::optional<std::uint64_t> loss_ns_{};         // the last call of expect_loss()
     std::set<std::uint32_t> given_up_{};
-    std::uint64_t meetings_ = 0; // completed rounds of rendezvous()
+    std::map<std::uint32_t, Follower> followers_{};
+    bool leader_only_ = false; // a follower refused to read at startup, and none has read since
+    bool followers_read_ = false;
+    bool followers_update_ = false;
+    std::set<std::uint32_t> skipped_{};     // by has_given_up(), since the last rendezvous()
+    std::atomic<bool> all_skipped_ = false; // before that one, every node was
+    std::uint64_t meetings_ = 0;            // completed rounds of rendezvous()
     Result<void> status_{};
     std::optional<Generator> generator_{};        // its Spec never changes, and needs no lock
     std::shared_ptr<detail::LogGenerator> log_{}; // shared only because its type is incomplete

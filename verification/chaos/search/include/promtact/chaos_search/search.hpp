@@ -51,7 +51,8 @@ struct SearchOptions {
     /// It is called on the run's thread.
     std::function<void(std::uint64_t, const std::string&)> status = [](std::uint64_t,
                                                                        const std::string&) {};
-    /// How many runs have a ConnectionFault, over all shards, at most.
+    /// Once each request has met a ConnectionFault, no more than this many runs have one, over all
+    /// shards.
     std::uint64_t points_max = UINT64_MAX;
 };
 
@@ -130,6 +131,7 @@ struct SearchFailure {
     std::string accept{};                            // its symptom
     std::filesystem::path accept_file{};             // set if its runs showed accepted symptoms too
     std::vector<std::string> test_output{}; // Report::command_output of the run that found it
+    bool cuts_power = false;                // with a fault that the search has chosen
 };
 
 /// The runs that showed one symptom.
@@ -181,6 +183,7 @@ struct SearchReport {
     std::vector<std::string> test_output{}; // Report::command_output of the run without faults
     bool sudo = false;                      // RunOptions::invoker ran the test
     bool loopback = false;                  // the scenario has Cluster::loopback
+    std::vector<std::string> limits{};      // what the search could not try, and why
 };
 
 /// Writes search.json to the output directory, whatever the verdict.
