@@ -49,7 +49,7 @@ case $mode in
     fi
     grep -q "FAILED AppendAndSyncAreDurable" "$work/careless.log"
     # What `promtact new` writes builds, passes its tests, and runs.
-    "$work/prefix/bin/promtact" new "$work/quorum" >/dev/null
+    "$work/prefix/bin/promtact" new "$work/quorum" --template cluster >/dev/null
     quietly cmake -G Ninja -S "$work/quorum" -B "$work/quorum/build" "-DCMAKE_PREFIX_PATH=$work/prefix"
     quietly cmake --build "$work/quorum/build"
     quietly ctest --test-dir "$work/quorum/build" --output-on-failure

@@ -80,6 +80,8 @@ promtact_library(sim_main UNIT engine/sim SOURCES
   program/audit_cache.cpp commands/build_identity.cpp commands/case_cache.cpp commands/miniatures.cpp
   failure_groups.cpp stall.cpp program/kills.cpp program/packages.cpp program/confinement.cpp
   program/escapes.cpp node/directory_tree.cpp
+  final_reads.cpp mixed_faults.cpp commands/needed_faults.cpp node/reports.cpp node/server.cpp
+  program/modules.cpp program/oversight_session.cpp
   DEPENDS promtact::cli promtact::consistency promtact::engine promtact::lin promtact::scenario PRIVATE fmt::fmt)
 if(TARGET promtact_sim_main)
   target_include_directories(promtact_sim_main PRIVATE "${CMAKE_CURRENT_SOURCE_DIR}")
@@ -115,6 +117,10 @@ if(PROMTACT_TOOLS AND NOT PROMTACT_SANITIZE)
   endforeach()
   promtact_script_test(Tutorial.ItsCommandsWork LABELS consumer slow TIMEOUT 900
     COMMAND python3 engine/sim/tutorial_test.py "${PROJECT_BINARY_DIR}")
+  if(PROMTACT_KERNEL)
+    promtact_script_test(Tutorial.ARealClusterConfirmsItsBug KERNEL LABELS slow kernel chaos TIMEOUT 900
+      COMMAND python3 engine/sim/tutorial_test.py "${PROJECT_BINARY_DIR}" chaos)
+  endif()
 endif()
 promtact_test(sim_program FILES program/wire_test.cpp program/build_identity_test.cpp DEPENDS promtact::sim_main)
 promtact_fuzz(sim program/answer_fuzz.cpp DEPENDS promtact::sim_main)
@@ -156,6 +162,16 @@ endif()
 promtact_test(sim_explain FILES explain_test.cpp suspects_test.cpp DEPENDS promtact::sim_main)
 promtact_fuzz(sim recording_fuzz.cpp DEPENDS promtact::sim_main)
 if(TARGET promtact_sim_main AND PROMTACT_TESTS)
+  add_executable(sim_node_fixture testing/node_fixture.cpp)
+  promtact_test_settings(sim_node_fixture)
+  promtact_use(PRIVATE sim_node_fixture promtact::sim_main)
+  target_include_directories(sim_node_fixture PRIVATE "${CMAKE_CURRENT_BINARY_DIR}")
+  if(NOT PROMTACT_SANITIZE)
+    foreach(suite IN ITEMS PlainSweep Properties OwnModel Faults NodeProgram)
+      promtact_script_test(CppNode.${suite} LABELS unit script sim
+        COMMAND python3 -B engine/sim/node/features_test.py "$<TARGET_FILE:sim_node_fixture>" ${suite})
+    endforeach()
+  endif()
   add_executable(sim_page_fixture testing/page_fixture.cpp)
   promtact_test_settings(sim_page_fixture)
   promtact_use(PRIVATE sim_page_fixture promtact::sim_main)

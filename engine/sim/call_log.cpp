@@ -40,6 +40,8 @@ HistoryReport coverage_of(std::span<const Call> calls) {
     return {.verdict = Verdict::holds, .text = observed ? "" : "the clients only wrote"};
 }
 
+} // namespace
+
 const WorkloadType* find_type(std::span<const WorkloadType> types, const Workload& workload) {
     static const WorkloadType only{.name = std::string(register_workload)};
     if (types.empty()) types = {&only, 1};
@@ -47,8 +49,6 @@ const WorkloadType* find_type(std::span<const WorkloadType> types, const Workloa
     const auto found = std::ranges::find(types, workload.type, &WorkloadType::name);
     return found == types.end() ? nullptr : &*found;
 }
-
-} // namespace
 
 std::string_view operation_name(std::string_view text) {
     const auto ends = [](char c) {

@@ -26,6 +26,8 @@ std::string answer_text(engine::ClientCommand command, const engine::ClientAnswe
 
 /// "enqueue" of "enqueue 5".
 std::string_view operation_name(std::string_view text);
+/// nullptr if there is no such type. Without any types, there is the register.
+const WorkloadType* find_type(std::span<const WorkloadType> types, const Workload& workload);
 /// Why none of the types can run the scenario's workload, if so.
 std::optional<Objection>
 refuse_workload(std::span<const WorkloadType> types, const Scenario& scenario);

@@ -19,4 +19,8 @@ std::optional<std::uint64_t> steps_to_decide(const Protocol& protocol, const Run
 /// Repeats the run with those steps. If it then fails, that replaces the run and the report.
 bool fails_in_overtime(const Protocol& protocol, Case& run, RunReport& report);
 
+/// For a run whose added faults have pushed its deadlines beyond its end, which the scenario's
+/// author could not allow for. The run that reaches them replaces this one and its report.
+bool runs_to_deadlines(const Protocol& protocol, Case& run, RunReport& report);
+
 } // namespace promtact::sim

@@ -107,11 +107,10 @@ class RecordingReader {
         ObjectReader object(root, problems_);
         static_cast<void>(object.any("schema"));
         recording_.protocol = object.require_string("protocol");
-        if (recording_.protocol.starts_with(program::name_prefix)) {
-            const auto newest = static_cast<std::uint64_t>(Revision::current);
-            recording_.run.revision =
-                static_cast<Revision>(object.optional_u64("revision", 1, newest).value_or(1));
-        }
+        const bool of_program = recording_.protocol.starts_with(program::name_prefix);
+        recording_.run.revision = static_cast<Revision>(
+            object.optional_u64("revision", 1, static_cast<std::uint64_t>(Revision::current))
+                .value_or(of_program ? 1 : 2));
         if (const JsonValue* value = object.require_object("scenario"))
             recording_.run.scenario = scenario::read_scenario(*value, problems_);
         for (const std::uint64_t id : numbers(object, "faultIds"))
@@ -276,8 +275,7 @@ std::string write_recording(const Recording& recording) {
     JsonWriter json;
     json.field("schema", recording_schema);
     json.field("protocol", recording.protocol);
-    if (recording.protocol.starts_with(program::name_prefix))
-        json.field("revision", static_cast<std::uint64_t>(recording.run.revision));
+    json.field("revision", static_cast<std::uint64_t>(recording.run.revision));
     json.object("scenario");
     scenario::write_scenario(json, recording.run.scenario);
     json.end();

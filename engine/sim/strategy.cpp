@@ -7,34 +7,21 @@
 #include <promtact/sim/aim.hpp>
 #include <promtact/sim/strategy.hpp>
 
+#include "case_edits_internal.hpp"
+#include "fault_draws_internal.hpp"
 #include "link_order_internal.hpp"
-#include "program/program_internal.hpp"
+#include "slow_network_internal.hpp"
 
 namespace promtact::sim {
 namespace {
 
 constexpr std::array<std::string_view, all_strategies.size()> strategy_names{
-    "random", "swarm", "pct", "guided"};
+    "random", "swarm", "pct", "guided", "mixed"};
 
 // Kinds of choices; each has a stream of its own.
 constexpr Purpose fault_purpose = user_purpose(1);
 constexpr Purpose swarm_purpose = user_purpose(2);
 constexpr Purpose priority_purpose = user_purpose(3);
-
-/// Numbers drawn one after the other for one seed.
-class Draws {
-  public:
-    Draws(std::uint64_t seed, Purpose purpose, std::uint64_t index)
-        : stream_(seed, purpose, index) {}
-    std::uint64_t between(std::uint64_t low, std::uint64_t high) {
-        return stream_.between({next_++}, low, high);
-    }
-    bool chance(std::uint64_t in, std::uint64_t of) { return between(1, of) <= in; }
-
-  private:
-    ChoiceStream stream_;
-    std::uint64_t next_ = 0;
-};
 
 /// Whether faults of that kind are ever drawn.
 bool is_drawn(FaultKind kind) noexcept {
@@ -82,22 +69,7 @@ FaultParams drawn_params(FaultKind kind, Draws& draws) {
     }
 }
 
-/// Nodes 1..nodes in a drawn order.
-std::vector<NodeId> drawn_order(std::uint32_t nodes, Draws& draws) {
-    std::vector<NodeId> ids;
-    for (std::uint32_t id = 1; id <= nodes; ++id)
-        ids.push_back(NodeId(id));
-    for (std::size_t left = ids.size(); left > 1; --left)
-        std::swap(ids[left - 1], ids[static_cast<std::size_t>(draws.between(0, left - 1))]);
-    return ids;
-}
-
-/// Faults end in the first four fifths of the run: the rest shows whether it recovers.
-std::uint64_t last_of_faults(const Scenario& scenario) {
-    return std::max<std::uint64_t>(scenario.steps * 4 / 5, 2);
-}
-
-Fault drawn_fault(FaultKind kind, const Scenario& scenario, Draws& draws) {
+Fault fault_of_kind(FaultKind kind, const Scenario& scenario, Draws& draws) {
     Fault fault{.kind = kind, .params = drawn_params(kind, draws)};
     const std::uint64_t last = last_of_faults(scenario);
     const std::uint64_t longest = std::max<std::uint64_t>(last / 4, 1);
@@ -135,22 +107,10 @@ Fault drawn_fault(FaultKind kind, const Scenario& scenario, Draws& draws) {
 void add_faults(
     Scenario& scenario, const FaultWeights& weights, const engine::Abilities& abilities,
     std::uint32_t count, std::uint64_t seed) {
-    std::uint64_t sum = 0;
-    for (const FaultWeights::Weight& one : weights.weights)
-        if (is_possible(one.kind, abilities)) sum += one.weight;
-    for (std::uint32_t n = 0; n < count && sum > 0; ++n) {
+    for (std::uint32_t n = 0; n < count; ++n) {
         Draws draws(seed, fault_purpose, n);
-        std::uint64_t at = draws.between(0, sum - 1);
-        for (const FaultWeights::Weight& one : weights.weights) {
-            if (!is_possible(one.kind, abilities)) continue;
-            if (at >= one.weight) {
-                at -= one.weight;
-                continue;
-            }
-            if (has_ends(one.kind, scenario.nodes))
-                scenario.faults.push_back(drawn_fault(one.kind, scenario, draws));
-            break;
-        }
+        if (auto fault = drawn_fault(weights, scenario, abilities, draws))
+            scenario.faults.push_back(*std::move(fault));
     }
 }
 
@@ -167,14 +127,20 @@ bool keeps_order(const Scenario& scenario) {
 /// Swarm Testing, ISSTA 2012
 FaultWeights swarmed(Scenario& scenario, const StrategyOptions& options, std::uint64_t seed) {
     Draws draws(seed, swarm_purpose, 0);
+    const Scenario own = scenario;
     if (draws.chance(1, 2))
         scenario.drop = Ppm(static_cast<std::uint32_t>(draws.between(0, 150'000)));
     if (draws.chance(1, 2)) scenario.max_delay = {draws.between(0, options.delay_max)};
     if (draws.chance(1, 2))
         scenario.duplicate = Ppm(static_cast<std::uint32_t>(draws.between(0, 100'000)));
     FaultWeights kept;
-    for (const FaultWeights::Weight& one : options.weights.weights)
+    for (const FaultWeights::Weight& one : options.weights.weights) {
         if (draws.chance(1, 2)) kept.weights.push_back(one);
+        if (one.weight > 0) continue;
+        if (one.kind == FaultKind::loss) scenario.drop = own.drop;
+        if (one.kind == FaultKind::delay) scenario.max_delay = own.max_delay;
+        if (one.kind == FaultKind::duplicate) scenario.duplicate = own.duplicate;
+    }
     if (draws.chance(1, 2)) scenario.crash_loses_sent = false;
     return kept;
 }
@@ -207,6 +173,36 @@ void add_priorities(Scenario& scenario, std::uint32_t changes, std::uint64_t see
 }
 
 } // namespace
+
+std::vector<NodeId> drawn_order(std::uint32_t nodes, Draws& draws) {
+    std::vector<NodeId> ids;
+    for (std::uint32_t id = 1; id <= nodes; ++id)
+        ids.push_back(NodeId(id));
+    for (std::size_t left = ids.size(); left > 1; --left)
+        std::swap(ids[left - 1], ids[static_cast<std::size_t>(draws.between(0, left - 1))]);
+    return ids;
+}
+
+std::uint64_t last_of_faults(const Scenario& scenario) {
+    return std::max<std::uint64_t>(scenario.steps * 4 / 5, 2);
+}
+
+std::optional<Fault> drawn_fault(
+    const FaultWeights& weights, const Scenario& scenario, const engine::Abilities& abilities,
+    Draws& draws) {
+    std::uint64_t sum = 0;
+    for (const FaultWeights::Weight& one : weights.weights)
+        if (is_possible(one.kind, abilities)) sum += one.weight;
+    if (sum == 0) return std::nullopt;
+    std::uint64_t at = draws.between(0, sum - 1);
+    for (const FaultWeights::Weight& one : weights.weights) {
+        if (!is_possible(one.kind, abilities)) continue;
+        if (at < one.weight && !has_ends(one.kind, scenario.nodes)) break;
+        if (at < one.weight) return fault_of_kind(one.kind, scenario, draws);
+        at -= one.weight;
+    }
+    return std::nullopt;
+}
 
 std::string_view to_string(StrategyKind kind) noexcept {
     return strategy_names[static_cast<std::size_t>(kind)];
@@ -276,9 +272,15 @@ Result<FaultWeights> FaultWeights::parse(std::string_view text) {
         }
         PROMTACT_TRY_ASSIGN(const std::uint64_t weight, parse_u64(one.substr(equals + 1)));
         if (weight > 1'000'000) return Error{Errc::out_of_range, 0, "a weight is at most 1000000"};
+        std::erase_if(parsed.weights, [&kind](const Weight& old) { return old.kind == *kind; });
         parsed.weights.push_back({*kind, static_cast<std::uint32_t>(weight)});
     }
-    return parsed;
+    if (std::ranges::any_of(parsed.weights, [](const Weight& one) { return one.weight > 0; }))
+        return parsed;
+    FaultWeights rest = usual();
+    for (Weight& one : rest.weights)
+        if (std::ranges::count(parsed.weights, one.kind, &Weight::kind) > 0) one.weight = 0;
+    return rest;
 }
 
 std::string text_of(const StrategyOptions& options) {
@@ -299,7 +301,9 @@ Case plan(
     Case run{.scenario = scenario};
     run.scenario.seed = seed;
     // What is expected of one run says nothing about others.
-    const bool same = options.kind == StrategyKind::random && options.faults == 0;
+    const bool mixed = options.kind == StrategyKind::mixed;
+    const bool same = mixed ? !adds_mixed_faults(options, seed)
+                            : options.kind == StrategyKind::random && options.faults == 0;
     if (!same || seed != scenario.seed) run.scenario.expect.trace.reset();
     run.faults_due = scenario.faults.size();
     FaultWeights weights = options.weights;
@@ -312,30 +316,57 @@ Case plan(
                    one.kind == FaultKind::duplicate;
         });
     }
-    add_faults(run.scenario, weights, abilities, options.faults, seed);
+    if (!mixed) add_faults(run.scenario, weights, abilities, options.faults, seed);
+    if (mixed && !same) {
+        add_mixed_faults(run.scenario, weights, abilities, options.faults);
+        run.faults_due = 0; // these may mask the scenario's faults, which fire in the other seeds
+    }
     if (options.kind == StrategyKind::pct) add_priorities(run.scenario, options.changes, seed);
     add_order_guards(run, scenario.faults.size());
     return run;
 }
 
+namespace {
+
 bool uses_nemesis(
-    const StrategyOptions& options, const Scenario& scenario, const Protocol& protocol) {
-    // That of a node program adds only operations, which suit any strategy.
-    const bool suits =
-        options.kind == StrategyKind::swarm || protocol.name.starts_with(program::name_prefix);
+    const StrategyOptions& options, const Scenario& scenario, const Protocol& protocol,
+    std::uint64_t seed) {
+    // That of a sim::Node or node program adds only operations, which suit any strategy.
+    const bool suits = options.kind == StrategyKind::swarm || adds_mixed_faults(options, seed) ||
+                       has_fixed_bounds(protocol);
     return suits && protocol.nemesis && setting_of(scenario, "nemesis", 0) > 0;
+}
+
+} // namespace
+
+bool plan_runs_protocol(
+    const StrategyOptions& options, const Scenario& scenario, const Protocol& protocol,
+    std::uint64_t seed) {
+    const Case run = plan(options, scenario, protocol.abilities, seed);
+    return uses_nemesis(options, scenario, protocol, seed) ||
+           std::ranges::any_of(run.scenario.faults, scenario::names_role);
 }
 
 Case plan(
     const StrategyOptions& options, const Scenario& scenario, const Protocol& protocol,
     std::uint64_t seed) {
+    const std::size_t own = scenario.faults.size();
     Case run = plan(options, scenario, protocol.abilities, seed);
-    if (uses_nemesis(options, scenario, protocol)) {
-        remove_order_guards(run, scenario.faults.size());
+    if (uses_nemesis(options, scenario, protocol, seed)) {
+        remove_order_guards(run, own);
         protocol.nemesis(run, setting_of(scenario, "nemesis", 0));
-        add_order_guards(run, scenario.faults.size());
+        add_order_guards(run, own);
     }
+    const bool mixed = adds_mixed_faults(options, seed);
+    if (mixed || (options.kind == StrategyKind::swarm && has_fixed_bounds(protocol)))
+        omit_late_restarts(run, own);
     aim_faults(protocol, run);
+    if (!mixed) return run;
+    // An added fault that found no leader would only clutter the case.
+    run = numbered(std::move(run));
+    keep_faults(run, [id = run.fault_ids.data(), own](const Fault& fault) mutable {
+        return *id++ < own || !scenario::names_role(fault);
+    });
     return run;
 }
 

@@ -35,7 +35,7 @@ TEST(Strategy, APlanIsAFunctionOfItsSeed) {
             traces.insert(trace(a));
         }
         EXPECT_EQ(plans.size(), 20U);
-        EXPECT_GE(traces.size(), 15U) << to_string(kind);
+        EXPECT_GE(traces.size(), kind == StrategyKind::mixed ? 10U : 15U) << to_string(kind);
     }
 }
 
@@ -110,6 +110,44 @@ TEST(Strategy, TheTraceOfOneRunIsExpectedOfNoOther) {
     EXPECT_TRUE(expected({}, scenario.seed));
     EXPECT_FALSE(expected({}, scenario.seed + 1));
     EXPECT_FALSE(expected({.faults = 1}, scenario.seed));
+}
+
+TEST(Strategy, MixedAddsFaultsThatCoincideToHalfOfTheSeeds) {
+    engine::Abilities abilities = chatter().abilities;
+    abilities.leader = true;
+    const Scenario own = quiet();
+    int as_written = 0;
+    int aimed = 0;
+    int all_down = 0;
+    int one_side_down = 0;
+    for (std::uint64_t seed = 0; seed < 400; ++seed) {
+        const Scenario drawn =
+            plan({.kind = StrategyKind::mixed, .faults = 20}, own, abilities, seed).scenario;
+        EXPECT_EQ(drawn.drop, own.drop);
+        EXPECT_EQ(drawn.max_delay.value, own.max_delay.value);
+        as_written += drawn.faults.size() == own.faults.size() ? 1 : 0;
+        for (const Fault& one : drawn.faults) {
+            EXPECT_LT(one.start, one.end);
+            EXPECT_LE(one.end.value(), own.steps * 4 / 5);
+            aimed += scenario::needs_leader(one) ? 1 : 0;
+            if (one.kind != FaultKind::restart) continue;
+            all_down += one.a.size() == own.nodes ? 1 : 0;
+            one_side_down += std::ranges::any_of(
+                                 drawn.faults,
+                                 [&](const Fault& cut) {
+                                     return cut.kind == FaultKind::isolate &&
+                                            cut.active(one.start) &&
+                                            one.a.size() == own.nodes - 1 &&
+                                            std::ranges::count(one.a, cut.a[0]) == 0;
+                                 })
+                                 ? 1
+                                 : 0;
+        }
+    }
+    EXPECT_EQ(as_written, 200);
+    EXPECT_GT(aimed, 0);
+    EXPECT_GT(all_down, 0);
+    EXPECT_GT(one_side_down, 0);
 }
 
 TEST(Strategy, WeightsDecideHowOften) {

@@ -14,6 +14,7 @@
 #include "case_edits_internal.hpp"
 #include "coverage_internal.hpp"
 #include "crash_handler_internal.hpp"
+#include "fault_draws_internal.hpp"
 #include "overtime_internal.hpp"
 #include "program/program_internal.hpp"
 #include "slow_network_internal.hpp"
@@ -77,26 +78,27 @@ void add(SharedCount& count, std::uint64_t value) {
 
 /// Adds what happened in a run, even if another run gives the verdict of its seed.
 void count_work(
-    const Scenario& scenario, const RunReport& report, const SweepShared& shared, SweepSlot& slot) {
+    const Case& run, const RunReport& report, const SweepShared& shared, SweepSlot& slot) {
+    const Scenario& scenario = run.scenario;
     add(slot.steps, report.end.step.value());
     add(slot.deliveries, report.counts.delivered);
     for (std::size_t i = 0; i < scenario.faults.size() && i < report.fault_counts.size(); ++i) {
         const auto kind = static_cast<std::size_t>(scenario.faults[i].kind);
         add(slot.struck[kind], report.fault_counts[i]);
+        const std::size_t id = run.fault_ids.empty() ? i : run.fault_ids[i];
+        if (id < shared.faults().size()) add(shared.faults()[id], report.fault_counts[i]);
     }
-    for (std::size_t i = 0; i < shared.faults().size() && i < report.fault_counts.size(); ++i)
-        add(shared.faults()[i], report.fault_counts[i]);
     for (std::size_t i = 0; i < shared.goals().size() && i < report.goals.size(); ++i)
         add(shared.goals()[i], report.goals[i].times);
 }
 
 /// Adds the last run of a seed.
 void count_run(
-    const Scenario& scenario, const RunReport& report, bool twin, const SweepShared& shared,
+    const Case& run, const RunReport& report, bool twin, const SweepShared& shared,
     SweepSlot& slot) {
-    count_work(scenario, report, shared, slot);
+    count_work(run, report, shared, slot);
     for (const PropertyCount& property : report.properties)
-        slot.properties.add(property, scenario.steps);
+        slot.properties.add(property, run.scenario.steps);
     add(slot.twins, twin ? 1 : 0);
     add(slot.verdicts[static_cast<std::size_t>(report.verdict)], 1);
     ++slot.seeds; // last, because the parent writes a checkpoint once it sees this
@@ -181,7 +183,10 @@ bool try_seed(
         one.twin = true;
         one.report = run_twice(protocol, one.run).report;
     }
-    if (fails_in_overtime(protocol, one.run, one.report)) one.derived = true;
+    const bool added = adds_mixed_faults(options.strategy, one.run.scenario.seed);
+    if (added ? runs_to_deadlines(protocol, one.run, one.report)
+              : fails_in_overtime(protocol, one.run, one.report))
+        one.derived = true;
     program::expect_stalls(false);
     const Retry retry = retry_on_own_network(protocol, scenario, one.run, one.report);
     if (retry == Retry::failed) one.derived = true;
@@ -265,7 +270,7 @@ void sweep_worker(
         current = &one;
         if (guide) aim_faults(protocol, one.run);
         while (!try_seed(protocol, scenario, options, guide ? &*guide : nullptr, one)) {
-            count_work(one.run.scenario, one.report, shared, slot);
+            count_work(one.run, one.report, shared, slot);
             one.run = gentler_than(one.run, protocol, scenario, options.strategy, seed);
             one.derived = true;
         }
@@ -276,7 +281,7 @@ void sweep_worker(
             report.properties.size() <= SharedProperties::capacity) {
             report.verdict = engine::Verdict::pass;
         }
-        count_run(one.run.scenario, report, one.twin, shared, slot);
+        count_run(one.run, report, one.twin, shared, slot);
         if (report.verdict == engine::Verdict::vacuous && !std::exchange(told_vacuous, true))
             tell(failures_fd, seed, outcome_of(report), "");
         if (is_failure(report.verdict)) {

@@ -2,11 +2,11 @@
 # Copyright the Promtact authors
 """Runs the commands of docs/simulate/cpp.md against the libraries of a build tree.
 
-Usage: tutorial_test.py BUILD_TREE
+Usage: tutorial_test.py BUILD_TREE [chaos]
 
 Each line of an `sh` block must exit with 0, or with N if it ends in "# exit N". Each line of a
 `cpp` block must occur in the generated project, and each line of a `text` block in the output,
-apart from its numbers.
+apart from its numbers. With `chaos`, which needs root, it runs the command for a real cluster.
 """
 import os
 import pathlib
@@ -18,12 +18,16 @@ import tempfile
 PAGE = (pathlib.Path(__file__).parents[2] / "docs/simulate/cpp.md").read_text()
 TREE = pathlib.Path(sys.argv[1]).resolve()
 SOURCE = pathlib.Path("register.hpp")
+WITHOUT_FAULTS = """sed '/"type"/d' scenario.json > calm.json"""
+SWEEP = "build/abd sweep -c calm.json --shrink-runs 0"
 
 
 def shell(command: str, code: int = 0) -> str:
     done = subprocess.run(command, shell=True, text=True, stdout=subprocess.PIPE,
                           stderr=subprocess.STDOUT)
     print(f"$ {command}\n{done.stdout}", flush=True)
+    if done.returncode == 77:  # this host cannot run a real cluster
+        sys.exit(77)
     assert done.returncode == code, f"exit {done.returncode}, expected {code}"
     return done.stdout
 
@@ -37,7 +41,7 @@ def follow_the_page() -> None:
     for line in lines_of("sh"):
         if line.startswith("cd "):
             os.chdir(line[3:])
-        else:
+        elif not line.startswith("promtact chaos"):
             output += shell(line, int(line.partition("# exit ")[2] or 0))
     for line in lines_of("text"):
         assert re.sub("[0-9 ]", "", line) in re.sub("[0-9 ]", "", output), line
@@ -50,8 +54,25 @@ def a_missing_fsync_is_found(correct: str) -> None:
     """The page itself removes the directory sync."""
     SOURCE.write_text(correct.replace('files().sync("tmp");', ""))
     shell("cmake --build build")
-    output = shell("build/abd sweep -c scenario.json --seeds 200 --shrink-runs 0", 1)
-    assert "verdict   fail" in output
+    assert "verdict   fail" in shell(f"{WITHOUT_FAULTS} && {SWEEP}", 1)
+
+
+def a_real_cluster_confirms_the_bug() -> None:
+    shell("promtact new abd")
+    os.chdir("abd")
+    shell("cmake -B build && cmake --build build")
+    assert "result: pass" in shell("promtact chaos -c scenario.json --yes-really -- build/abd")
+    shell("sed -i /sync_directory/d register.hpp && cmake --build build")
+    assert "verdict   fail" in shell(f"{WITHOUT_FAULTS} && {SWEEP}", 1)
+    search, = (line for line in lines_of("sh") if line.startswith("promtact chaos"))
+    assert "result: fail" in shell(search.replace(" -- ", " --shrink-time 0 -- "), 1)
+
+
+def a_message_without_an_encoding_gets_one_line(correct: str) -> None:
+    SOURCE.write_text(correct.replace("Version version{};", "Version version{}; std::string s{};"))
+    output = shell("c++ -std=c++20 -fsyntax-only -I../prefix/include main.cpp", 1)
+    error, = re.findall("error: .*", output)
+    assert "std::string encode() const" in error
 
 
 def wrong_handlers_do_not_compile(correct: str) -> None:
@@ -76,7 +97,11 @@ with tempfile.TemporaryDirectory() as work:
     # "None" compiles without optimisation or debug information, in less than half the time.
     os.environ.update(PATH=f"{TREE}/bin:{os.environ['PATH']}", CMAKE_PREFIX_PATH=f"{work}/prefix",
                       CMAKE_BUILD_TYPE="None", LC_ALL="C")
+    if sys.argv[2:] == ["chaos"]:
+        a_real_cluster_confirms_the_bug()
+        sys.exit()
     follow_the_page()
     fixed = SOURCE.read_text()
     a_missing_fsync_is_found(fixed)
     wrong_handlers_do_not_compile(fixed)
+    a_message_without_an_encoding_gets_one_line(fixed)

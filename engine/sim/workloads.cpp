@@ -185,7 +185,8 @@ WorkloadType SetModel::workload() {
         return Objection{
             "workload.consistency", "\"consistency\" does not apply to the set workload"};
     };
-    return {"set", [](const Workload&) { return std::make_unique<SetRun>(); }, refuse};
+    const auto start = [](const Workload&) { return std::make_unique<SetRun>(); };
+    return {"set", start, refuse, WorkloadType::Origin::built_in};
 }
 
 WorkloadType ListAppendModel::workload() {
@@ -199,7 +200,7 @@ WorkloadType ListAppendModel::workload() {
     const auto start = [](const Workload& workload) {
         return std::make_unique<ListAppendRun>(workload, *level_of(workload));
     };
-    return {"list-append", start, refuse};
+    return {"list-append", start, refuse, WorkloadType::Origin::built_in};
 }
 
 std::vector<WorkloadType> built_in_workloads() {

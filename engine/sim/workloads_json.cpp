@@ -2,10 +2,12 @@
 // Copyright the Promtact authors
 //
 // The operations of the built-in workloads as JSON.
+#include <algorithm>
 #include <limits>
 #include <optional>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <promtact/base/assert.hpp>
 #include <promtact/sim/workloads.hpp>
@@ -87,6 +89,42 @@ Result<std::any> output_from_json(const std::any& input, const JsonValue* value)
             "a transaction whose item {} is {}", i + 1, step_json(steps[i], "[integers]")));
     }
     return std::any(std::move(output));
+}
+
+Result<std::any> input_from_json(std::string_view f, const JsonValue& value) {
+    if (f == "read") return std::any(SetModel::Input{.read = true});
+    if (const auto element = json_integer(value); f == "add" && element)
+        return std::any(SetModel::Input{.element = *element});
+    if (f != "txn") return bad_value("that of a read, an add or a txn");
+    ListAppendModel::Input input;
+    for (const JsonValue& item : value.children) {
+        if (item.children.size() != 3) return bad_value("a list of steps with 3 items each");
+        input.steps.push_back(
+            {item.children[0].text == "r", json_integer(item.children[1]).value_or(0),
+             json_integer(item.children[2]).value_or(0)});
+    }
+    return std::any(std::move(input));
+}
+
+Result<std::string> output_to_json(const std::any* input, const std::any& output) {
+    const auto list = [](const std::vector<std::int64_t>& elements) {
+        return fmt::format("[{}]", fmt::join(elements, ","));
+    };
+    if (const auto* set = std::any_cast<SetModel::Output>(&output)) return list(set->elements);
+    const auto* transaction = std::any_cast<ListAppendModel::Input>(input);
+    const auto* results = std::any_cast<ListAppendModel::Output>(&output);
+    if (transaction == nullptr || results == nullptr) {
+        return Error{
+            Errc::format, 0, "on a real cluster, the node that got a transaction must answer it"};
+    }
+    if (std::ranges::count(transaction->steps, true, &ListAppendModel::Step::read) !=
+        std::ssize(results->lists))
+        return Error{Errc::format, 0, "the reply to a transaction needs one list for each read"};
+    std::string steps;
+    auto next = results->lists.begin();
+    for (const ListAppendModel::Step& step : transaction->steps)
+        steps += (steps.empty() ? "" : ",") + step_json(step, step.read ? list(*next++) : "");
+    return "[" + steps + "]";
 }
 
 } // namespace promtact::sim

@@ -46,18 +46,5 @@ int main(int argc, char** argv) {
     const suite::DevicePlaceFactory factory = [&]() -> std::unique_ptr<suite::DevicePlace> {
         return std::make_unique<FilePlace>(argv[1], ++places);
     };
-    int failed = 0;
-    int passed = 0;
-    for (const suite::Property& property : suite::device_suite(factory)) {
-        const suite::Finding finding = property.run();
-        using Outcome = suite::Finding::Outcome;
-        passed += finding.outcome == Outcome::passed ? 1 : 0;
-        failed += finding.outcome == Outcome::failed ? 1 : 0;
-        if (finding.outcome == Outcome::passed) continue;
-        std::printf(
-            "%s %.*s: %s\n", finding.outcome == Outcome::failed ? "FAILED" : "not applicable",
-            static_cast<int>(property.name.size()), property.name.data(), finding.words.c_str());
-    }
-    std::printf("%d properties hold, %d do not\n", passed, failed);
-    return failed == 0 && passed > 30 ? 0 : 1;
+    return suite::run_device_suite(suite::device_suite(factory));
 }

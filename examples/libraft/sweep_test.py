@@ -25,7 +25,7 @@ class Libraft(unittest.TestCase):
         return done.stdout
 
     def test_it_is_deterministic_and_passes_without_faults(self) -> None:
-        self.output(0, *SWEEP, "--seeds", "10", "--twin-every", "1")
+        self.output(0, *SWEEP, "--strategy", "random", "--seeds", "10", "--twin-every", "1")
 
     def test_a_swarm_sweep_finds_a_lost_commit(self) -> None:
         swarm = "--strategy swarm --faults 30 --delay-max 10 --seeds 10000"

@@ -46,7 +46,8 @@ def search_figure(runs):
 
 def sweep_seconds(jobs, seeds):
     begin = time.monotonic()
-    output_of(PAXOS, "sweep", "-c", SCENARIO, "--seeds", str(seeds), "--jobs", str(jobs))
+    output_of(PAXOS, "sweep", "-c", SCENARIO, "--strategy", "random", "--seeds", str(seeds),
+              "--jobs", str(jobs))
     return time.monotonic() - begin
 
 

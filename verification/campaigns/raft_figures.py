@@ -60,7 +60,7 @@ def sweep_figures(folder, name, run_of, arguments, *faults, asked=False):
     for run in range(arguments.runs):
         begin = processor_time()
         totals = json.loads(output_of(
-            PROMTACT, "sweep", "-c", str(path), *faults, "--jobs", "1",
+            PROMTACT, "sweep", "-c", str(path), "--strategy", "random", *faults, "--jobs", "1",
             "--from", str(run * arguments.seeds + 1), "--seeds", str(arguments.seeds),
             "--twin-every", "0", "--json"))["totals"]
         seconds = processor_time() - begin

@@ -164,6 +164,20 @@ class ForgetsToSeekBack final : public Memory {
     }
     std::size_t hole_ = 0;
 };
+class HasATransferLimit final : public Memory {
+    using Memory::Memory;
+    Result<void> append(std::span<const std::byte> bytes) override {
+        return Memory::append(bytes.first(std::min<std::size_t>(bytes.size(), 1U << 20)));
+    }
+};
+class SyncsOnlyWhenRead final : public Memory {
+    using Memory::Memory;
+    Result<void> sync() override { return {}; }
+    Result<Bytes> durable_bytes() override {
+        PROMTACT_TRY(Memory::sync());
+        return Memory::durable_bytes();
+    }
+};
 class TakesZeroForNoLimit final : public Memory {
     using Memory::Memory;
     Result<void> truncate_durable(std::uint64_t bytes) override {
@@ -209,15 +223,21 @@ constexpr Row rows[] = {
     {"AppendContinuesAtTheTruncatedEnd", place_of<ForgetsToSeekBack>},
     {"TruncateToZeroEmpties", place_of<TakesZeroForNoLimit>},
     {"TruncateOutOfRangeIsRefusedAndChangesNothing", place_of<CutsToWhatItHas>},
+    {"TheLargestAppendIsStoredWhole", place_of<HasATransferLimit>},
 };
 
 INSTANTIATE_TEST_SUITE_P(Rows, BrokenDevice, ::testing::ValuesIn(rows), [](const auto& row) {
     return std::string(row.param.broken_property);
 });
 
-TEST(BrokenDevices, EachOfTheTenHasOne) {
+TEST(BrokenDevices, AReadDoesNotHideAnIdleSync) {
+    const auto suite = device_suite(DevicePlaceFactory(place_of<SyncsOnlyWhenRead>));
+    EXPECT_THAT(failures(suite), ::testing::Contains("AppendAndSyncAreDurable"));
+}
+
+TEST(BrokenDevices, EachPropertyOfADeviceHasOne) {
     const auto suite = device_suite(DevicePlaceFactory(place_of<Memory>));
-    ASSERT_EQ(std::size(rows), 10U);
+    ASSERT_EQ(std::size(rows), 11U);
     for (std::size_t i = 0; i < std::size(rows); ++i)
         EXPECT_EQ(suite[i].name, rows[i].broken_property);
 }

@@ -324,14 +324,14 @@ TEST(BrokenStorages, TheUnbentOnePasses) {
     EXPECT_THAT(failures(device_suite(StoragePlaceFactory(place_of<Bent>))), ::testing::IsEmpty());
 }
 
-TEST(BrokenStorages, EveryPropertyBehindTheTenHasOne) {
+TEST(BrokenStorages, EveryPropertyOfAStorageHasOne) {
     std::set<std::string_view> broken;
     for (const Row& row : rows)
         broken.insert(row.broken_property);
     const auto suite = device_suite(StoragePlaceFactory(place_of<Bent>));
-    for (std::size_t i = 10; i < suite.size(); ++i)
+    for (std::size_t i = 11; i < suite.size(); ++i)
         EXPECT_EQ(broken.count(suite[i].name), 1U) << suite[i].name;
-    EXPECT_EQ(broken.size() + 10, suite.size());
+    EXPECT_EQ(broken.size() + 11, suite.size());
 }
 
 } // namespace broken_storages_test

@@ -48,7 +48,7 @@ Finding sync_covers_what_completed(const StoragePlaceFactory& factory) {
     PROMTACT_TRY(hand.must({.kind = IoKind::open, .file = 1, .name = "ordered"}));
     PROMTACT_TRY_ASSIGN(const Bytes got, hand.read(1, 0, content.size()));
     if (!same(got, content)) return Finding::failed("what was synced is not there");
-    return {Finding::Outcome::passed, unseen(*place)};
+    return passed_if_crashed(*place);
 }
 
 Finding crash_leaves_units_whole(const StoragePlaceFactory& factory) {
@@ -79,7 +79,7 @@ Finding crash_leaves_units_whole(const StoragePlaceFactory& factory) {
                 " are neither all old nor all new");
         }
     }
-    return {Finding::Outcome::passed, unseen(*place)};
+    return passed_if_crashed(*place);
 }
 
 Finding truncate_cuts(const StoragePlaceFactory& factory) {

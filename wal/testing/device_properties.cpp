@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// The ten properties of a device of four calls.
+// The properties of a device of four calls.
 #include <promtact/base/error_text.hpp>
+#include <promtact/wal/format.hpp>
 
 #include "suite_internal.hpp"
 
@@ -18,6 +19,7 @@ class Ten {
         return Ten(std::move(ground), std::move(session));
     }
     [[nodiscard]] wal::Device& device() noexcept { return session_.device(); }
+    [[nodiscard]] const DevicePlace& place() const noexcept { return *ground_.place; }
     [[nodiscard]] std::size_t unit() const noexcept { return ground_.unit; }
     [[nodiscard]] const Bytes& wanted() const noexcept { return wanted_; }
 
@@ -69,10 +71,9 @@ Finding append_and_sync_are_durable(const DeviceGroundFactory& factory) {
     PROMTACT_TRY_ASSIGN(Ten ten, Ten::open(factory));
     PROMTACT_TRY(ten.append(7));
     PROMTACT_TRY(ten.device().sync());
+    PROMTACT_TRY(ten.reopen(End::crashed)); // at once, because durable_bytes() may sync
     PROMTACT_TRY(ten.holds());
-    PROMTACT_TRY(ten.reopen(End::crashed));
-    PROMTACT_TRY(ten.holds());
-    return {};
+    return passed_if_crashed(ten.place());
 }
 
 Finding appends_concatenate(const DeviceGroundFactory& factory) {
@@ -174,6 +175,17 @@ Finding truncate_out_of_range(const DeviceGroundFactory& factory) {
     return {};
 }
 
+/// The largest frame, and a block for the header that a DeviceStorage puts before it.
+Finding largest_append_is_whole(const DeviceGroundFactory& factory) {
+    constexpr std::size_t bytes = (std::size_t{wal::frame_blocks_max} + 1) * wal::block_bytes;
+    PROMTACT_TRY_ASSIGN(Ten ten, Ten::open(factory));
+    PROMTACT_TRY(ten.append(bytes / ten.unit()));
+    PROMTACT_TRY(ten.device().sync());
+    PROMTACT_TRY(ten.reopen(End::crashed));
+    PROMTACT_TRY(ten.holds());
+    return {};
+}
+
 } // namespace
 
 void add_device_properties(std::vector<Property>& out, const DeviceGroundFactory& factory) {
@@ -196,6 +208,8 @@ void add_device_properties(std::vector<Property>& out, const DeviceGroundFactory
     add("TruncateToZeroEmpties", "truncating to zero empties the device", truncate_to_zero_empties);
     add("TruncateOutOfRangeIsRefusedAndChangesNothing",
         "truncating past the end is out_of_range and changes nothing", truncate_out_of_range);
+    add("TheLargestAppendIsStoredWhole",
+        "an append as large as a log's largest frame loses no byte", largest_append_is_whole);
 }
 
 } // namespace promtact::wal_testing

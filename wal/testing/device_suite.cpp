@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
+#include <array>
+#include <cstdio>
 #include <utility>
 
 #include <promtact/base/assert.hpp>
@@ -48,6 +50,27 @@ Finding::Finding(const Error& error) : outcome(Outcome::failed), words(describe(
 std::unique_ptr<StoragePlace> lift(std::unique_ptr<DevicePlace> place) {
     PROMTACT_ASSERT(place != nullptr);
     return std::make_unique<LiftedPlace>(std::move(place));
+}
+
+int run_device_suite(const std::vector<Property>& properties) {
+    constexpr std::array<const char*, 4> words{"passed", "FAILED", "not applicable", "NOT TESTED"};
+    std::array<std::size_t, words.size()> counts{};
+    for (const Property& property : properties) {
+        const Finding finding = property.run();
+        const auto outcome = static_cast<std::size_t>(finding.outcome);
+        ++counts[outcome];
+        if (finding.outcome == Finding::Outcome::passed) continue;
+        std::printf(
+            "%s %s: %s\n", words[outcome], std::string(property.name).c_str(),
+            finding.words.c_str());
+    }
+    const auto [passed, failed, not_applicable, untested] = counts;
+    const char* verdict = untested > 0 ? "unsupported" : "pass";
+    std::printf(
+        "%s: %zu properties hold, %zu do not, %zu do not apply and %zu were not tested\n",
+        failed > 0 ? "fail" : verdict, passed, failed, not_applicable, untested);
+    if (failed > 0) return 1;
+    return untested > 0 ? 77 : 0;
 }
 
 std::vector<Property> device_suite(const StoragePlaceFactory& factory) {

@@ -77,6 +77,16 @@ TEST(DeviceSuite, LooksAtEverythingButWhatADeviceDoesNotOffer) {
         std::set<std::string>{"UnalignedIsRefusedAndChangesNothing"});
 }
 
+TEST(DeviceSuite, APlaceThatCannotCrashGetsNoPass) {
+    ::testing::internal::CaptureStdout();
+    EXPECT_EQ(run_device_suite(suite_of(buffered_files)), 77);
+    EXPECT_EQ(run_device_suite(suite_of(memory)), 0);
+    const std::string output = ::testing::internal::GetCapturedStdout();
+    for (const std::string name : {"AppendAndSyncAreDurable", "ALogKeepsWhatItAcknowledged"})
+        EXPECT_THAT(output, ::testing::HasSubstr("NOT TESTED " + name));
+    EXPECT_THAT(output, ::testing::HasSubstr("and 6 were not tested"));
+}
+
 TEST(DeviceSuite, NamesEveryPropertyOnceAndSaysWhatItClaims) {
     std::set<std::string_view> names;
     const auto suite = suite_of(memory);
@@ -84,7 +94,7 @@ TEST(DeviceSuite, NamesEveryPropertyOnceAndSaysWhatItClaims) {
         EXPECT_TRUE(names.insert(property.name).second) << property.name;
         EXPECT_NE(property.claim, "");
     }
-    EXPECT_EQ(names.size(), 33U);
+    EXPECT_EQ(names.size(), 34U);
     EXPECT_EQ(device_suite(DevicePlaceFactory(memory_device)).size(), names.size());
 }
 

@@ -73,7 +73,7 @@ Finding log_keeps_its_word(const StoragePlaceFactory& factory) {
     LogHand log(session, suite_log_options(3));
     PROMTACT_TRY(log.open());
     PROMTACT_TRY(check_records(log, count + 1));
-    return {Finding::Outcome::passed, unseen(*place)};
+    return passed_if_crashed(*place);
 }
 
 /// What a small log made of one fault.
@@ -172,7 +172,6 @@ Finding log_goes_on_after(const StoragePlaceFactory& factory) {
 }
 
 Finding failure_stops_the_log(const StoragePlaceFactory& factory) {
-    bool crashes = false;
     for (const IoKind kind : {IoKind::write, IoKind::sync_data}) {
         for (const StorageFault fault : {StorageFault::fail, StorageFault::fail_done}) {
             const FaultRow row{"EIO", {.kind = kind, .fault = fault, .sys_errno = EIO}};
@@ -184,12 +183,9 @@ Finding failure_stops_the_log(const StoragePlaceFactory& factory) {
                     "the log stopped with another error: " + describe(*struck.stopped));
             });
             if (finding.outcome == Finding::Outcome::failed) return finding;
-            crashes = factory()->models_crashes();
         }
     }
-    return {
-        Finding::Outcome::passed,
-        crashes ? std::string{} : "this place cannot crash: it was closed and opened instead"};
+    return passed_if_crashed(*factory());
 }
 
 /// A storage that goes back to its place when a log destroys it.

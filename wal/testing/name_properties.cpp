@@ -60,7 +60,7 @@ Finding names_are_durable(const StoragePlaceFactory& factory) {
     PROMTACT_TRY(session.reopen(End::crashed));
     Hand hand(session.device());
     PROMTACT_TRY(hand.expect({.kind = IoKind::open, .file = 1, .name = "target"}, -ENOENT));
-    return {Finding::Outcome::passed, unseen(*place)};
+    return passed_if_crashed(*place);
 }
 
 Finding open_finds_only_what_is_there(const StoragePlaceFactory& factory) {

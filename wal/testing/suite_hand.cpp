@@ -50,11 +50,6 @@ bool all_are(std::span<const std::byte> bytes, std::byte value) noexcept {
         bytes.begin(), bytes.end(), [value](std::byte byte) { return byte == value; });
 }
 
-std::string unseen(const StoragePlace& place) {
-    return place.models_crashes() ? std::string{}
-                                  : "this place cannot crash: it was closed and opened instead";
-}
-
 Result<std::vector<std::int64_t>> Hand::ask_all(std::span<IoOp> ops) {
     PROMTACT_ASSERT(ops.size() <= storage_->limits().depth);
     const std::uint64_t first = last_id_ + 1;

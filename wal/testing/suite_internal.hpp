@@ -104,7 +104,15 @@ void add_content_properties(std::vector<Property>& out, const StoragePlaceFactor
 void add_name_properties(std::vector<Property>& out, const StoragePlaceFactory& factory);
 void add_log_properties(std::vector<Property>& out, const StoragePlaceFactory& factory);
 
-/// "" or what a place that cannot crash leaves unseen.
-std::string unseen(const StoragePlace& place);
+/// The finding of a property about crashes in which nothing went wrong. On a place that cannot
+/// crash, a sync that does nothing would have done as well.
+template <class Device>
+Finding passed_if_crashed(const Place<Device>& place) {
+    if (place.models_crashes()) return {};
+    return {
+        Finding::Outcome::untested,
+        "this place cannot crash, so it was only closed and opened; implement end() and "
+        "models_crashes()"};
+}
 
 } // namespace promtact::wal_testing

@@ -2,6 +2,7 @@
 // Copyright the Promtact authors
 #include <filesystem>
 #include <fstream>
+#include <set>
 #include <string_view>
 #include <vector>
 
@@ -42,7 +43,8 @@ int add_library_to_identity(dl_phdr_info* library, std::size_t /*size*/, void* h
 
 } // namespace
 
-std::string build_identity(std::span<const std::string> command) {
+std::string
+build_identity(std::span<const std::string> command, std::span<const std::string> modules) {
     TraceHash hash;
     add_to_identity(hash, "/proc/self/exe");
     ::dl_iterate_phdr(add_library_to_identity, &hash);
@@ -51,6 +53,14 @@ std::string build_identity(std::span<const std::string> command) {
     add_to_identity(hash, executable ? executable->string() : command.front());
     for (const std::string& word : command.subspan(1))
         add_to_identity(hash, word);
+    std::multiset<std::string> contents; // their folders, and so their order, depend on the host
+    for (const std::string& path : modules) {
+        TraceHash one;
+        add_to_identity(one, path);
+        contents.insert(to_hex(one.value()));
+    }
+    for (const std::string& content : contents)
+        hash.add(std::as_bytes(std::span(content)));
     return to_hex(hash.value());
 }
 

@@ -40,15 +40,9 @@ std::string configure_step() {
     return "  cmake -B build" + rest + "\n";
 }
 
-/// The default template is part of the released interface, and is not the one to start with.
-constexpr std::string_view newcomer_note =
-    "\nThis is the low-level adapter. For a first project, use --template register (C++),\n"
-    "python, rust or javascript, which come with clients, storage and a linearizability check.\n";
-
 constexpr std::array project_templates{
     ProjectTemplate{
-        "register", "register", "a C++ node with handlers, files and clients (start here)",
-        cmake_steps},
+        "register", "register", "a C++ node with handlers, files and clients", cmake_steps},
     ProjectTemplate{
         "python", "python", "the same in Python, without a compiler",
         "  promtact sweep -c scenario.json --runs 50 -- python3 node.py\n"},
@@ -67,7 +61,7 @@ constexpr std::array project_templates{
     ProjectTemplate{
         "service", "service", "your C++ state machine, replicated by the Raft service",
         cmake_steps},
-    ProjectTemplate{"cluster", "", "a low-level C++ adapter", cmake_steps},
+    ProjectTemplate{"cluster", "", "a low-level C++ adapter, for exhaustive search", cmake_steps},
     ProjectTemplate{
         "chaos", "chaos", "a scenario and a Python client for a real cluster",
         "  promtact chaos -c scenario.json --yes-really --sudo --out out\n"},
@@ -88,15 +82,14 @@ void add_template_flag(harness::FlagSet& set, std::string& kind) {
 int run_new(const Tool& tool, std::span<const std::string> arguments) {
     std::vector<std::string> directories;
     std::string name;
-    std::string kind = "cluster";
+    std::string kind = "register";
     harness::FlagSet set(
-        tool.program + " new", "Creates a project. Start with --template "
-                               "register (C++), python, rust or javascript.");
+        tool.program + " new", "Creates a project, by default a replicated register in C++.");
     set.positionals("directory", directories, 1, 1, "a new or empty directory");
     set.text("name=NAME", name, "project name; default: the directory's name");
     add_template_flag(set, kind);
     set.footer(footer(
-        tool, {"new abd --template register", "new ../quorum-test --name quorum --template python"},
+        tool, {"new abd", "new ../quorum-test --name quorum --template python"},
         "  0  created\n  1  a file could not be written\n"
         "  2  usage, a bad name, or a directory that is not empty\n"));
     if (const auto exit = set.parse(arguments)) return *exit;
@@ -118,7 +111,6 @@ int run_new(const Tool& tool, std::span<const std::string> arguments) {
     text += fmt::format(
         "\nnext:\n  cd {}\n{}{}", shell_word(directory.string()),
         chosen->next == cmake_steps ? configure_step() : "", chosen->next);
-    if (kind == "cluster") text += newcomer_note;
     std::fputs(text.c_str(), stdout);
     return 0;
 }

@@ -43,7 +43,6 @@ struct Regression {
     std::string text{};
     bool unusable = false;                      // the file, as opposed to the protocol, is at fault
     std::optional<std::uint64_t> evaluations{}; // of the property that the case violated
-    bool unreached = false;                     // that property is a check(), and no node called it
 };
 
 Regression unusable_case(const Error& error) {
@@ -138,23 +137,6 @@ Regression regression_of(const Outcome& saved, const RunReport& report) {
         // A shrunk case ends at its failure, often before the goals of its scenario can be reached.
         if (one.text.empty() && now.verdict == engine::Verdict::vacuous)
             one.text = "no longer fails, but note: " + now.text;
-        // Not vacuous, because a fix leaves a check(false, ...) unreached for good.
-        if (own == nullptr && one.verdict == engine::Verdict::pass &&
-            property_of(saved) == SavedProperty::check) {
-            if (find_property(report.properties, other_checks_property) != nullptr) {
-                one.text = fmt::format(
-                    "no longer fails, but note: check() has too many names to tell whether \"{}\" "
-                    "was evaluated",
-                    saved.property);
-                return one;
-            }
-            one.unreached = true;
-            one.evaluations = 0;
-            one.text = fmt::format(
-                "warning: \"{}\" was never evaluated; unless the fix avoids its check(), this case "
-                "no longer tests it",
-                saved.property);
-        }
     } else if (now.verdict != engine::Verdict::pass) {
         one.text =
             fmt::format("step {}: {}", now.step, headline(now.verdict, now.property, now.text));
@@ -189,6 +171,28 @@ std::optional<Regression> check_answers(const Protocol& protocol, const Recordin
                                       unchecked_prefix, saved.outcome.property, where)};
 }
 
+/// For a case that no longer calls the check() that it violated. The case ends at the violation,
+/// and a fix may only have delayed the call, so it runs on.
+Regression await_check(const Protocol& protocol, Recording saved) {
+    const std::string& name = saved.outcome.property;
+    Scenario& scenario = saved.run.scenario;
+    scenario.steps = std::min(scenario.steps, extra_steps_max) * 2 + 1000;
+    const RunReport report = run_case(isolated(protocol), saved.run);
+    const Outcome now = outcome_of(report);
+    if (now.verdict == engine::Verdict::fail) return regression_of(saved.outcome, report);
+    if (const PropertyCount* own = find_property(report.properties, name))
+        return {.evaluations = own->evaluations};
+    const bool too_many = find_property(report.properties, other_checks_property) != nullptr;
+    return {
+        .verdict = engine::Verdict::vacuous,
+        .text = fmt::format(
+            "{}{}: {}", unchecked_prefix, name,
+            too_many ? "check() has too many names to tell whether it was evaluated"
+                     : "it was never evaluated; call its check() where the fixed code reaches it, "
+                       "or delete this case"),
+        .evaluations = 0};
+}
+
 Result<Regression> rerun(const Tool& tool, const RegressFlags& flags, const std::string& path) {
     if (const auto text = read_text_file(path, Bytes{16U << 20}); text && is_search(*text)) {
         PROMTACT_TRY_ASSIGN(const SearchReport search, read_search(*text, path));
@@ -202,6 +206,9 @@ Result<Regression> rerun(const Tool& tool, const RegressFlags& flags, const std:
     const RunReport report = run_saved(*protocol, saved);
     const Regression one = regression_of(saved.outcome, report);
     const PropertyCount* own = find_property(report.properties, saved.outcome.property);
+    if (one.verdict == engine::Verdict::pass && own == nullptr &&
+        property_of(saved.outcome) == SavedProperty::check)
+        return await_check(*protocol, saved);
     const bool unanswered =
         own != nullptr && own->kind == PropertyKind::history && own->evaluations == 0;
     if (one.verdict != engine::Verdict::pass || !unanswered) return one;
@@ -215,9 +222,7 @@ rerun_apart(const Tool& tool, const RegressFlags& flags, const std::string& path
         const Result<Regression> result = rerun(tool, flags, path);
         const Regression one = result ? *result : unusable_case(result.error());
         tell(
-            std::string{
-                static_cast<char>(one.verdict), static_cast<char>(one.unusable),
-                static_cast<char>(one.unreached)} +
+            std::string{static_cast<char>(one.verdict), static_cast<char>(one.unusable)} +
             (one.evaluations ? std::to_string(*one.evaluations) : "") + " " + one.text);
     };
     ActiveTime active(::getpid(), ActiveTime::Root::excluded);
@@ -225,10 +230,9 @@ rerun_apart(const Tool& tool, const RegressFlags& flags, const std::string& path
     const auto late = [&] { return flags.case_seconds > 0 && active.elapsed() >= limit; };
     PROMTACT_TRY_ASSIGN(const Apart child, apart(work, late));
     if (const std::string& told = child.told; !told.empty()) {
-        const std::size_t space = told.find(' ', 3);
+        const std::size_t space = told.find(' ', 2);
         Regression one{static_cast<engine::Verdict>(told[0]), told.substr(space + 1), told[1] != 0};
-        one.unreached = told[2] != 0;
-        if (const auto count = parse_u64(told.substr(3, space - 3))) one.evaluations = *count;
+        if (const auto count = parse_u64(told.substr(2, space - 2))) one.evaluations = *count;
         return one;
     }
     if (late()) {
@@ -249,7 +253,6 @@ int run_cases(const Tool& tool, const RegressFlags& flags, const std::vector<std
     json.array("cases");
     engine::Verdict verdict = files.empty() ? engine::Verdict::vacuous : engine::Verdict::pass;
     std::uint64_t passed = 0;
-    std::uint64_t unreached = 0;
     bool unusable = false;
     for (const std::string& file : files) {
         const Result<Regression> one = rerun_apart(tool, flags, file);
@@ -257,7 +260,6 @@ int run_cases(const Tool& tool, const RegressFlags& flags, const std::vector<std
         unusable = unusable || one->unusable;
         if (one->verdict == engine::Verdict::pass) {
             ++passed;
-            unreached += one->unreached ? 1U : 0U;
         } else if (exit_of(verdict) != 1 || outranks_vacuous(one->verdict, verdict)) {
             verdict = one->verdict;
         }
@@ -282,11 +284,9 @@ int run_cases(const Tool& tool, const RegressFlags& flags, const std::vector<std
     json.end();
     json.field("passed", passed);
     json.field("verdict", to_string(verdict));
-    std::string summary = files.empty()
-                              ? "no .json files found"
-                              : fmt::format("{} of {} cases passed", passed, files.size());
-    if (unreached > 0)
-        summary += fmt::format(", {} of them without evaluating the property", unreached);
+    const std::string summary = files.empty()
+                                    ? "no .json files found"
+                                    : fmt::format("{} of {} cases passed", passed, files.size());
     const std::string text = fmt::format("verdict   {}: {}\n", to_string(verdict), summary);
     std::fputs((flags.json ? json.finish() : text).c_str(), stdout);
     return unusable ? exit_usage : exit_of(verdict);

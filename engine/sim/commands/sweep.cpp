@@ -31,6 +31,7 @@
 #include "cpu_time_internal.hpp"
 #include "exhaustive_internal.hpp"
 #include "failure_groups_internal.hpp"
+#include "needed_faults_internal.hpp"
 #include "program_arguments_internal.hpp"
 #include "shard_internal.hpp"
 #include "smallest_failure_internal.hpp"
@@ -116,8 +117,10 @@ std::string again(const Tool& tool, const SweepFlags& flags, std::uint64_t seed)
     std::string text = fmt::format(
         "{} sweep -c {} --from {}", called(tool), shell_word(flags.config), format_seed(seed));
     if (tool.protocols.size() > 1) text += " --protocol " + flags.protocol;
-    if (flags.strategy != "random") text += " --strategy " + flags.strategy;
-    if (flags.faults > 0) text += fmt::format(" --faults {}", flags.faults);
+    const bool mixed = flags.strategy == to_string(StrategyKind::mixed);
+    if (!mixed) text += " --strategy " + flags.strategy;
+    if (flags.faults != (mixed ? mixed_faults_default : 0))
+        text += fmt::format(" --faults {}", flags.faults);
     if (!flags.weights.empty()) text += " --weights " + flags.weights;
     if (flags.delay_max != StrategyOptions{}.delay_max)
         text += fmt::format(" --delay-max {}", flags.delay_max);
@@ -133,9 +136,9 @@ std::string as_met(
     if (!failure.case_text.empty() || strategy.kind == StrategyKind::guided)
         return failure.case_text;
     // Planning it again could end this process, too.
-    const bool rehearses = uses_nemesis(strategy, report.scenario, protocol) ||
-                           std::ranges::any_of(report.scenario.faults, scenario::names_role);
-    if (failure.ended_process && rehearses) return {};
+    if (failure.ended_process &&
+        plan_runs_protocol(strategy, report.scenario, protocol, failure.seed))
+        return {};
     const Case run = plan(strategy, report.scenario, protocol, failure.seed);
     return write_recording(
         {.protocol = protocol.name, .run = numbered(run), .outcome = failure.outcome});
@@ -185,6 +188,14 @@ Result<SmallCase> shrunk_failure(
                 "it did not fail again: the protocol is not deterministic; try --twin-every 1\n"};
     }
     small->words += unshrunk;
+    if (!hangs && !InterruptGuard::seen()) {
+        small->words += needed_faults_text(
+            protocol, report.scenario, options.strategy, failure,
+            {.weights = flags.weights,
+             .shrunk = small->file,
+             .time = time / 10,
+             .run_seconds = flags.seed_seconds});
+    }
     reran = !small->file.empty();
     if (small->file.empty()) small->file = met;
     return *std::move(small);
@@ -372,6 +383,8 @@ std::string go_on(const SweepFlags& flags, const SweepReport& report) {
 int sweep_seeds(
     const Tool& tool, const harness::FlagSet& set, SweepFlags& flags,
     std::span<const std::string> command, SweepEnding& ending) {
+    if (flags.strategy == to_string(StrategyKind::mixed) && !set.given("faults"))
+        flags.faults = mixed_faults_default;
     if (const std::string wrong = together(set, flags); !wrong.empty()) return refuse(tool, wrong);
     const bool launched = flags.shard.starts_with("auto");
     const bool programs = flags.protocol.starts_with(program::name_prefix);
@@ -405,7 +418,9 @@ int sweep_seeds(
     }
     if (const auto may = may_begin(flags); !may) return refuse(tool, may.error());
     if (const auto made = make_corpus(flags.corpus); !made) return refuse(tool, made.error());
-    if (!flags.out.empty() || flags.json) options->build = build_identity(command);
+    if (!flags.out.empty() || flags.json)
+        options->build =
+            build_identity(command, program::module_files({command.begin(), command.end()}));
     const InterruptGuard guard;
     const Result<SweepReport> report = carry_out(flags, *options, protocol, *scenario);
     if (!report) return refuse(tool, report.error());

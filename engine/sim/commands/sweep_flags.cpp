@@ -29,9 +29,12 @@ void define(harness::FlagSet& set, const Tool& tool, SweepFlags& flags) {
         names.emplace_back(to_string(kind));
     names.emplace_back(exhaustive_name);
     set.choice("strategy", flags.strategy, names, "search strategy; see docs/simulate/failures.md");
-    set.number("faults", flags.faults, 0, 1000, "random faults to add to each run");
+    set.number(
+        "faults", flags.faults, 0, 1000,
+        "random faults to add to each run; for mixed the most, by default 20");
     set.text(
-        "weights=LIST", flags.weights, "weights of the random faults, such as crash=5,pause=1");
+        "weights=LIST", flags.weights,
+        "kinds of random faults: clock=0 removes one, and crash=5,pause=1 draws only those");
     set.number(
         "max-delay,delay-max", flags.delay_max, 0, 1'000'000,
         "largest maxDelay that swarm and guided may choose, in steps");

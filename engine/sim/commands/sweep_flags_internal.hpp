@@ -15,6 +15,10 @@
 
 namespace promtact::sim {
 
+/// The default of --faults under the strategy "mixed". A lease that followers forget when they
+/// restart was found with 20, and missed with 4.
+inline constexpr std::uint64_t mixed_faults_default = 20;
+
 /// The flags of sweep.
 struct SweepFlags {
     std::string config{};
@@ -24,7 +28,7 @@ struct SweepFlags {
     std::string time{};
     std::uint64_t jobs = 0; // one for each core
     std::string shard = "0/1";
-    std::string strategy = "random";
+    std::string strategy = "mixed";
     std::uint64_t faults = 0;
     std::string weights{};
     std::uint64_t delay_max = StrategyOptions{}.delay_max;

@@ -80,11 +80,15 @@ std::string rate_text(double rate) {
 std::string text_of(const SweepReport& report, bool verbose) {
     const SweepTotals& totals = report.totals;
     const bool by_priorities = report.strategy == to_string(StrategyKind::pct);
+    const std::string faults =
+        report.strategy == to_string(StrategyKind::mixed)
+            ? fmt::format("up to {} random faults in half of the seeds", report.strategy_faults)
+            : fmt::format(
+                  "{}{} random faults per seed", by_priorities ? "link priorities and " : "",
+                  report.strategy_faults);
     std::string text = fmt::format(
-        "scenario  {}\nprotocol  {}{}\nstrategy  {}, {}{} random faults per seed\n",
-        report.scenario.name, report.protocol,
-        report.store.empty() ? "" : ", store: " + report.store, report.strategy,
-        by_priorities ? "link priorities and " : "", report.strategy_faults);
+        "scenario  {}\nprotocol  {}{}\nstrategy  {}, {}\n", report.scenario.name, report.protocol,
+        report.store.empty() ? "" : ", store: " + report.store, report.strategy, faults);
     text += fmt::format(
         "seeds     {} from {}, {} per second, {} run twice\n", totals.seeds,
         format_seed(report.first), per_second(totals.seeds, report.wall), totals.twins);

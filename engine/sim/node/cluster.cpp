@@ -7,7 +7,9 @@
 
 #include "host_internal.hpp"
 #include "invariants_internal.hpp"
+#include "program/oversight_internal.hpp"
 #include "read_coverage_internal.hpp"
+#include "server_internal.hpp"
 
 namespace promtact::sim::detail {
 namespace {
@@ -19,9 +21,16 @@ class NodeCluster {
   public:
     using Message = NodeMessage;
 
+    /// Lifetime: the options outlive it.
     NodeCluster(
-        const Scenario& scenario, const MakeNode& make, const std::vector<SettingRange>& settings)
-        : world_{.scenario = scenario, .make = make, .settings = settings} {
+        const Scenario& scenario, const MakeNode& make, const NodeOptions<NodeBase>& options)
+        : world_{
+              .scenario = scenario,
+              .make = make,
+              .settings = options.settings,
+              .options = &options} {
+        world_.has_disk_faults =
+            std::ranges::count(scenario.faults, FaultKind::disk, &Fault::kind) > 0;
         for (std::uint32_t id = 1; id <= scenario.nodes; ++id) {
             ids_.emplace_back(id);
             hosts_.push_back(std::make_unique<NodeHost>(world_, NodeId(id)));
@@ -31,6 +40,7 @@ class NodeCluster {
     ~NodeCluster() {
         world_.violate = [](const std::string&, const std::string&) {};
         world_.goals = nullptr;
+        world_.reports = nullptr;
     }
 
     [[nodiscard]] std::span<const NodeId> nodes() const { return ids_; }
@@ -47,6 +57,12 @@ class NodeCluster {
     void restart(NodeId) {} // the next drain() starts it
     NodeDisk& disk(NodeId id) { return at(id).disk(); }
     void submit(NodeId id, const Request& request) { at(id).submit(request, run_->now()); }
+    /// The request waited at a paused node, which has crashed.
+    void lose_request(NodeId id, const Request& request) {
+        if (revision_ <= Revision::second) return;
+        at(id).answer_for_node(
+            {.client = request.client, .id = request.id, .done = false, .unknown = true});
+    }
     [[gnu::always_inline]] void
     take_answers(NodeId id, std::vector<engine::ClientAnswer>& answers) {
         at(id).take_answers(answers);
@@ -71,16 +87,27 @@ class NodeCluster {
     void attach(NodeEngine& run, const NodeOptions<NodeBase>& options);
     /// The engine only knows how often it asked for the invariants' results.
     void count_properties(std::vector<PropertyCount>& all) const {
-        for (std::size_t i = 0; i < all.size(); ++i)
+        for (std::size_t i = 0; i < all.size(); ++i) {
             all[i] = invariants_->count(i, all[i].name);
+            if (world_.options->invariants[i].holds) continue;
+            const auto claims = world_.claims.find(all[i].name);
+            all[i].evaluations = claims == world_.claims.end() ? 0 : claims->second;
+            if (all[i].evaluations == 0) all[i].unchecked = R"(no node used "agree" for it)";
+        }
         all.insert(all.end(), world_.checks.begin(), world_.checks.end());
         if (auto reads = reads_->count(world_.last_read)) all.push_back(*std::move(reads));
     }
-    /// Before the first step.
-    void require_reads(std::size_t faults_due) { reads_.emplace(world_.scenario, faults_due); }
+    /// Before the engine exists: takes what the scenario does not say.
+    void take_case(const Case& run);
+    [[nodiscard]] Revision revision() const { return revision_; }
+    /// Only a run with operations, eventual properties or convergence has one.
+    [[nodiscard]] program::Oversight* oversight() { return oversight_ ? &*oversight_ : nullptr; }
     void end_step();
 
   private:
+    Revision revision_ = Revision::current;
+    std::optional<program::Oversight> oversight_{};
+    std::optional<program::Kills> kills_{};
     NodeWorld world_;
     std::vector<NodeId> ids_{};
     std::vector<std::unique_ptr<NodeHost>> hosts_{};
@@ -92,6 +119,17 @@ class NodeCluster {
 void NodeCluster::set_clock(NodeId id, std::int64_t /*ns*/) {
     at(id).set_clock(run_->clock(id));
     if (invariants_) invariants_->note_step();
+}
+
+void NodeCluster::take_case(const Case& run) {
+    const NodeOptions<NodeBase>& options = *world_.options;
+    revision_ = run.revision;
+    reads_.emplace(world_.scenario, run.faults_due);
+    if (options.answer_within > 0) world_.progress.emplace(run, options.answer_within);
+    if (options.kills) world_.kills = &kills_.emplace(run);
+    if (!options.operations.empty() || !options.eventually.empty() ||
+        program::converging_type(options, run.scenario) != nullptr)
+        world_.reports = world_.supervisor = &oversight_.emplace(options, run);
 }
 
 void NodeCluster::attach(NodeEngine& run, const NodeOptions<NodeBase>& options) {
@@ -138,22 +176,27 @@ void watch_properties(NodeEngine& run, NodeCluster& cluster, const NodeOptions<N
     };
     for (const std::string& goal : options.goals)
         run.goals().declare(goal);
-    for (const auto& property : options.eventually) {
-        // "All nodes agree" must not come true because some of them are hidden.
-        const auto reason = std::make_shared<std::string>(); // shared by the two functions
-        const auto holds = [&cluster, typed = property.holds, reason] {
-            std::vector<const NodeBase*> all;
-            for (const NodeId id : cluster.nodes())
-                all.push_back(cluster.at(id).node());
-            const Holds result = std::ranges::count(all, nullptr) > 0 ? Holds(false) : typed(all);
-            *reason = result.text();
-            return static_cast<bool>(result);
-        };
-        run.expect(
-            {.name = property.name, .within = options.within, .holds = holds, .explain = [reason] {
-                 return *reason;
-             }});
-    }
+    for (const NodeInjector& injector : options.injectors)
+        run.inject(injector.name, injector.allows);
+}
+
+/// The engine checks that the predicate comes to hold, and the oversight that it stays true.
+void expect_predicate(
+    NodeEngine& run, NodeCluster& cluster, const NodeOptions<NodeBase>::Property& property) {
+    program::Oversight& oversight = *cluster.oversight();
+    const auto reason = std::make_shared<std::string>(); // shared by the two functions
+    const auto holds = [&cluster, &oversight, property, reason] {
+        const Holds result = oversight.on_members(property);
+        *reason = result.text();
+        if (result && cluster.revision() > Revision::second) oversight.keep_true(property);
+        return static_cast<bool>(result);
+    };
+    run.expect(
+        {.name = property.name,
+         .within = cluster.world().options->within,
+         .holds = holds,
+         .expected = [&oversight] { return oversight.is_undisturbed(); },
+         .explain = [reason] { return *reason; }});
 }
 
 void expect_answers(NodeEngine& run, const NodeWorld& world, std::uint64_t within) {
@@ -198,45 +241,56 @@ void supervise(NodeEngine& run, NodeCluster& cluster) {
     cluster.end_step();
 }
 
-void attach_supervisor(NodeEngine& run, NodeCluster& cluster, Supervisor* supervisor) {
-    if (supervisor == nullptr) return;
-    cluster.world().supervisor = supervisor;
-    supervisor->attach(
-        {.world = &cluster.world(),
+void prepare_run(NodeEngine& run, NodeCluster& cluster) {
+    NodeWorld& world = cluster.world();
+    const NodeOptions<NodeBase>& options = *world.options;
+    watch_properties(run, cluster, options);
+    for (const auto& property : options.eventually)
+        if (property.holds) expect_predicate(run, cluster, property);
+    if (options.answer_within > 0) expect_answers(run, world, options.answer_within);
+    if (world.supervisor == nullptr) return;
+    world.supervisor->attach(
+        {.world = &world,
          .host = [&cluster](NodeId id) -> NodeHost& { return cluster.at(id); },
          .runs = [&run](NodeId id) { return run.runs(id); },
          .submit = [&run](NodeId id, const Request& request) { run.submit(id, request); },
          .run_handlers = [&run] { run.collect(); }});
 }
 
-} // namespace
-
-Protocol erased_protocol(
-    const std::string& name, const MakeNode& make, const NodeOptions<NodeBase>& options) {
-    return supervised_protocol(name, make, options, {});
+/// With the settings that the simulator itself reads.
+NodeOptions<NodeBase> with_all_settings(NodeOptions<NodeBase> options) {
+    std::vector<SettingRange>& settings = options.settings;
+    if (!options.operations.empty()) {
+        settings.push_back({std::string(program::members_setting), 1, nodes_max, true});
+        settings.push_back({std::string(program::nemesis_setting), 0, 64});
+    }
+    if (options.kills) settings.push_back({std::string(program::kill_setting), 0, 100});
+    settings.push_back({std::string(sync_steps_setting), 0, 1'000'000});
+    settings.push_back({std::string(async_steps_setting), 0, 1'000'000});
+    settings.push_back({std::string(require_reads_setting), 0, 1});
+    return options;
 }
 
-Protocol supervised_protocol(
-    const std::string& name, const MakeNode& make, const NodeOptions<NodeBase>& options,
-    const Supervision& supervision) {
+std::vector<WorkloadType>
+workloads_for(const NodeOptions<NodeBase>& options, const Scenario& scenario) {
+    const WorkloadType* type = program::converging_type(options, scenario);
+    return type == nullptr ? options.workloads : std::vector{program::as_eventual(*type)};
+}
+
+// The options are shared by the parts, which every run keeps alive.
+Parts<NodeCluster>
+parts_of(const MakeNode& make, const std::shared_ptr<const NodeOptions<NodeBase>>& options) {
     Parts<NodeCluster> parts;
-    parts.settings = options.settings;
-    parts.settings.push_back({std::string(sync_steps_setting), 0, 1'000'000});
-    parts.settings.push_back({std::string(async_steps_setting), 0, 1'000'000});
-    parts.settings.push_back({std::string(require_reads_setting), 0, 1});
-    parts.make = [make, settings = parts.settings,
-                  types = options.workloads](const Scenario& scenario) {
-        auto cluster = std::make_unique<NodeCluster>(scenario, make, settings);
-        cluster->world().calls = open_calls(types, scenario);
+    parts.settings = options->settings;
+    parts.make = [make, options](const Scenario& scenario) {
+        auto cluster = std::make_unique<NodeCluster>(scenario, make, *options);
+        cluster->world().calls = open_calls(workloads_for(*options, scenario), scenario);
         return cluster;
     };
     parts.calls = [](NodeCluster& cluster) { return cluster.world().calls.get(); };
-    parts.prepare = [options, supervision](NodeEngine& run, NodeCluster& cluster) {
-        watch_properties(run, cluster, options);
-        if (options.answer_within > 0) expect_answers(run, cluster.world(), options.answer_within);
-        if (supervision.supervisor) attach_supervisor(run, cluster, supervision.supervisor());
-    };
-    parts.words = supervision.operations;
+    parts.prepare = prepare_run;
+    for (const AdminOperationType& type : options->operations)
+        parts.words.push_back(type.name);
     if (!parts.words.empty()) {
         parts.operate = [](NodeEngine&, NodeCluster& cluster, const auto& operation, auto times) {
             return cluster.world().supervisor->operate(operation, times);
@@ -248,26 +302,44 @@ Protocol supervised_protocol(
         return cluster.at(id).leader_term();
     };
     parts.sessions = true; // which also allows deletes
-    parts.refuse = [types =
-                        options.workloads](const Scenario& scenario) -> std::optional<Objection> {
+    parts.refuse = [options](const Scenario& scenario) -> std::optional<Objection> {
         if (!scenario.workload || !scenario.workload->sessions)
-            return refuse_workload(types, scenario);
+            return refuse_workload(workloads_for(*options, scenario), scenario);
         return Objection{"workload.sessions", "sim::Node does not support client sessions"};
     };
-    Protocol erased = protocol(name, parts);
-    // Parts::make does not see which faults are due. All runs share the parts.
-    erased.start = [shared = std::make_shared<const Parts<NodeCluster>>(std::move(parts)),
-                    within = options.answer_within](const Case& run) -> std::unique_ptr<Session> {
-        std::unique_ptr<NodeCluster> cluster = shared->make(run.scenario);
-        cluster->require_reads(run.faults_due);
-        std::optional<RequestProgress>& progress = cluster->world().progress;
-        if (within > 0) progress.emplace(run, within);
-        const NodeWorld& world = cluster->world();
-        auto nodes = with_later_answers(
-            std::make_unique<TypedSession<NodeCluster>>(shared, run, std::move(cluster)),
-            world.later_answers, world.calls.get());
-        if (!progress) return nodes;
-        return with_progress(std::move(nodes), *progress);
+    return parts;
+}
+
+// The parts are shared by all runs.
+std::unique_ptr<Session>
+start_nodes(const std::shared_ptr<const Parts<NodeCluster>>& parts, const Case& run) {
+    std::unique_ptr<NodeCluster> cluster = parts->make(run.scenario);
+    cluster->take_case(run);
+    NodeWorld& world = cluster->world();
+    program::Oversight* oversight = cluster->oversight();
+    auto nodes = with_later_answers(
+        std::make_unique<TypedSession<NodeCluster>>(parts, run, std::move(cluster)),
+        world.later_answers, world.calls.get());
+    if (world.progress) nodes = with_progress(std::move(nodes), *world.progress);
+    return program::with_oversight(std::move(nodes), oversight, world.kills);
+}
+
+} // namespace
+
+Protocol erased_protocol(
+    const std::string& name, const MakeNode& make, const NodeOptions<NodeBase>& options,
+    bool encodes_messages) {
+    // Both are shared by the functions of the protocol and by its runs.
+    const auto all = std::make_shared<const NodeOptions<NodeBase>>(with_all_settings(options));
+    const auto parts = std::make_shared<const Parts<NodeCluster>>(parts_of(make, all));
+    Protocol erased = protocol(name, *parts);
+    erased.start = [parts](const Case& run) { return start_nodes(parts, run); };
+    erased.serve = [=] {
+        return serve_node({name, make, options, all->settings, encodes_messages});
+    };
+    if (options.operations.empty()) return erased;
+    erased.nemesis = [all](Case& run, std::uint64_t count_max) {
+        program::draw_operations(*all, run, count_max);
     };
     return erased;
 }

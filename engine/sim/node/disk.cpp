@@ -168,9 +168,15 @@ bool NodeDisk::progress(const std::function<void(std::function<void()>)>& comple
         reap();
         for (const IoDone& done : std::exchange(reaped_, {})) {
             const auto flight = std::ranges::find(flights_, done.id, &Flight::id);
-            if (done.result >= 0) completed(std::move(flight->request.done));
+            AsyncRequest request = std::move(flight->request);
             flights_.erase(flight);
-            if (done.result < 0) return false;
+            if (done.result >= 0) {
+                completed(std::move(request.done));
+                continue;
+            }
+            if (!request.failed) return false;
+            const std::error_code error(static_cast<int>(-done.result), std::generic_category());
+            completed([failed = std::move(request.failed), error] { failed(error); });
         }
         const auto next =
             std::ranges::find_if(flights_, [this](const Flight& one) { return may_submit(one); });

@@ -14,6 +14,7 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <system_error>
 #include <vector>
 
 #include <promtact/base/scenario.hpp>
@@ -31,6 +32,7 @@ struct AsyncRequest {
     std::uint64_t offset = 0;
     std::string bytes{};
     std::function<void()> done{};
+    std::function<void(std::error_code)> failed{};
 };
 
 /// Used by the thread of its run.
@@ -76,7 +78,8 @@ class NodeDisk {
     /// Requires: number_of(request.name) unless it syncs the directory; in_flight() < in_flight_max
     void issue(AsyncRequest request);
     [[nodiscard]] std::size_t in_flight() const { return flights_.size(); }
-    /// Moves the asynchronous requests on, and passes on the completions. False after an I/O error.
+    /// Moves the asynchronous requests on, and passes on the completions. False after an I/O error
+    /// that the request has no handler for.
     bool progress(const std::function<void(std::function<void()>)>& completed);
 
   private:

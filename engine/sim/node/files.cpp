@@ -123,6 +123,7 @@ void NodeHost::write_async(AsyncRequest request) {
 }
 
 void NodeHost::queue_async(AsyncRequest request) {
+    if (attempt_) return misuse("an asynchronous request in try_io()");
     if (request.kind != IoKind::sync_dir)
         queue({.kind = IoKind::open, .name = request.name, .for_async = true});
     effects_.emplace_back(std::move(request));
@@ -180,8 +181,48 @@ bool NodeHost::complete(DiskRequest& request) {
     }
     const std::optional<std::int64_t> result = disk_.take_result();
     if (!result) return false;
-    io_failed_ = *result < 0;
-    return !io_failed_;
+    if (!attempt_ || !attempt_->begun) {
+        io_failed_ = *result < 0;
+        return !io_failed_;
+    }
+    if (*result < 0) {
+        attempt_->error = static_cast<int>(-*result);
+    } else {
+        apply_to(attempt_->stored, request);
+    }
+    return true;
+}
+
+void NodeHost::apply_to(
+    std::map<std::string, std::string>& files, const DiskRequest& request) const {
+    if (request.kind == IoKind::create) files.try_emplace(request.name);
+    if (request.kind == IoKind::truncate) files[open_name_].resize(request.offset);
+    if (request.kind == IoKind::write) {
+        std::string& content = files[open_name_];
+        content.resize(std::max(content.size(), request.offset + request.bytes.size()));
+        content.replace(request.offset, request.bytes.size(), request.bytes);
+    }
+    if (request.kind == IoKind::rename) files[request.new_name] = std::move(files[request.name]);
+    if (request.kind == IoKind::rename || request.kind == IoKind::unlink) files.erase(request.name);
+}
+
+/// The handler stops on its fiber until the disk has answered. flush() drops what follows an error.
+std::error_code NodeHost::try_io(const std::function<void()>& io) {
+    if (attempt_) misuse("try_io() in try_io()");
+    if (attempt_ || !world_.has_disk_faults || !fiber_ || !fiber_->running()) {
+        io();
+        return {};
+    }
+    attempt_ = Attempt{.stored = cache_};
+    after_effects([this] {
+        if (attempt_) attempt_->begun = true; // the last step ends a handler early
+    });
+    io();
+    if (!effects_.empty()) fiber_->suspend();
+    Attempt attempt = *std::exchange(attempt_, std::nullopt);
+    if (attempt.error == 0) return {};
+    cache_ = std::move(attempt.stored);
+    return {attempt.error, std::generic_category()};
 }
 
 /// Fills the cache through the disk, so that read faults apply. It takes no virtual time.
@@ -200,24 +241,36 @@ bool NodeHost::load_files() {
 
 } // namespace detail
 
+std::error_code NodeBase::try_io(const std::function<void()>& io) {
+    return host_.try_io(io);
+}
+
 void NodeBase::write_async(
-    const std::string& name, std::uint64_t offset, std::string_view bytes, Completion done) {
+    const std::string& name, std::uint64_t offset, std::string_view bytes, Completion done,
+    IoErrorHandler failed) {
     host_.write_async(
-        {.name = name, .offset = offset, .bytes = std::string(bytes), .done = std::move(done)});
+        {IoKind::write, name, offset, std::string(bytes), std::move(done), std::move(failed)});
 }
 
-void NodeBase::append_async(const std::string& name, std::string_view bytes, Completion done) {
+void NodeBase::append_async(
+    const std::string& name, std::string_view bytes, Completion done, IoErrorHandler failed) {
     const auto file = host_.cache_.find(name);
-    write_async(name, file == host_.cache_.end() ? 0 : file->second.size(), bytes, std::move(done));
+    const std::uint64_t end = file == host_.cache_.end() ? 0 : file->second.size();
+    write_async(name, end, bytes, std::move(done), std::move(failed));
 }
 
-void NodeBase::sync_async(const std::string& name, Completion done) {
+void NodeBase::sync_async(const std::string& name, Completion done, IoErrorHandler failed) {
     if (!host_.require_file(name, "sync_async")) return;
-    host_.queue_async({.kind = IoKind::sync_all, .name = name, .done = std::move(done)});
+    host_.queue_async(
+        {.kind = IoKind::sync_all,
+         .name = name,
+         .done = std::move(done),
+         .failed = std::move(failed)});
 }
 
-void NodeBase::sync_directory_async(Completion done) {
-    host_.queue_async({.kind = IoKind::sync_dir, .done = std::move(done)});
+void NodeBase::sync_directory_async(Completion done, IoErrorHandler failed) {
+    host_.queue_async(
+        {.kind = IoKind::sync_dir, .done = std::move(done), .failed = std::move(failed)});
 }
 
 } // namespace promtact::sim

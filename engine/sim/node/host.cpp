@@ -6,9 +6,13 @@
 #include <exception>
 #include <utility>
 
+#include <promtact/sim/workloads.hpp>
+
 #include "coverage_internal.hpp"
 #include "host_internal.hpp"
 #include "invariants_internal.hpp"
+#include "program/kills_internal.hpp"
+#include "server_internal.hpp"
 
 namespace promtact::sim {
 namespace {
@@ -80,14 +84,14 @@ NodeHost::~NodeHost() {
 
 template <class Handler>
 void NodeHost::call(Handler handler) {
-    if (!world_.stops_in_syncs) return handler();
+    if (!world_.stops_in_syncs && !world_.has_disk_faults) return handler();
     if (!fiber_) fiber_ = Fiber::acquire();
     handler_began_ = now_;
     pass_on(fiber_->start(std::move(handler)));
 }
 
 void NodeHost::wait_for_sync() {
-    if (fiber_ && fiber_->running()) fiber_->suspend();
+    if (world_.stops_in_syncs && !attempt_ && fiber_ && fiber_->running()) fiber_->suspend();
 }
 
 std::uint64_t NodeHost::handler_clock() const {
@@ -122,11 +126,21 @@ void NodeHost::submit(const Request& request, Step step) {
     if (admission == Admission::withheld) return;
     if (changes) world_.outcomes.expect(request.id, kind);
     world_.later_answers.sent(request, changes, step);
-    inbox_.push_back({now_, request});
+    Request shown = request;
+    if (const Request* input = register_input(request)) {
+        shown.command = input->command;
+        shown.value = input->value;
+    }
+    inbox_.push_back({now_, shown});
     if (admission == Admission::not_owed) return;
     world_.unanswered[request.client] = {
         request.id, id_, reads ? std::optional(step) : std::nullopt};
     if (world_.progress) world_.progress->sent({request.id, kind, request.key, changes}, id_, step);
+}
+
+const Request* NodeHost::register_input(const Request& request) const {
+    const Call* call = world_.calls ? world_.calls->find(request.id) : nullptr;
+    return call == nullptr ? nullptr : std::any_cast<Request>(&call->invocation.input);
 }
 
 void NodeHost::after_effects(std::function<void()> action) {
@@ -165,15 +179,28 @@ void NodeHost::crash() {
     leader_term_.reset();
     in_step_ = false;
     io_failed_ = false;
+    claims_.clear();
+    attempt_.reset();
     if (world_.supervisor != nullptr) world_.supervisor->crashed(id_);
 }
 
 void NodeHost::start() {
     io_failed_ = !load_files();
     if (io_failed_) return;
+    if (world_.kills != nullptr) world_.kills->enrol(id_, disk_);
+    construct();
+    call([this] { node_->on_start(); });
+}
+
+void NodeHost::construct() {
+    ++incarnation_;
     starting_host = this;
     node_ = world_.make();
-    call([this] { node_->on_start(); });
+}
+
+void NodeHost::enter(const std::function<void()>& handler) {
+    const Entered entered(*this);
+    handler();
 }
 
 void NodeHost::run_arrived(engine::Outbox<NodeMessage>& outbox) {
@@ -229,6 +256,7 @@ bool NodeHost::has_timer_due() const {
 bool NodeHost::flush(engine::Outbox<NodeMessage>& outbox) {
     if (!collect_completions()) return false;
     for (; !effects_.empty(); effects_.pop_front()) {
+        if (attempt_ && attempt_->error != 0) continue;
         auto* effect = &effects_.front();
         if (auto* request = std::get_if<DiskRequest>(effect)) {
             if (!complete(*request)) return false;
@@ -238,6 +266,7 @@ bool NodeHost::flush(engine::Outbox<NodeMessage>& outbox) {
             note_answer(*answer);
         } else if (const auto* action = std::get_if<std::function<void()>>(effect)) {
             (*action)();
+            if (io_failed_) return false;
         } else if (auto& message = std::get<NodeMessage>(*effect); message.route().to == id_) {
             inbox_.push_back({now_, std::move(message)});
         } else {
@@ -356,6 +385,12 @@ const Files& NodeBase::files() const {
 }
 
 void NodeBase::reply(const Request& request, std::optional<std::uint64_t> value) {
+    if (host_.register_input(request) != nullptr) {
+        SetModel::Output output;
+        if (value && request.command == Command::read)
+            output.elements.push_back(static_cast<std::int64_t>(*value));
+        return reply_with(request, std::move(output));
+    }
     if (const auto& calls = host_.world_.calls)
         return host_.misuse("reply() in the " + calls->name() + " workload: use reply_with()");
     if (request.command == Command::compare_and_set) {
@@ -370,6 +405,7 @@ void NodeBase::reply(const Request& request, std::optional<std::uint64_t> value)
 void NodeBase::reply_cas(const Request& request, bool swapped) {
     if (request.command != Command::compare_and_set)
         return host_.misuse("reply_cas() to a request that is no compare-and-set");
+    if (host_.world_.server != nullptr) return host_.world_.server->reply_cas(request, swapped);
     host_.effects_.emplace_back(
         engine::ClientAnswer{.client = request.client, .id = request.id, .succeeded = swapped});
 }

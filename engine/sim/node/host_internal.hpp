@@ -27,6 +27,10 @@
 #include "progress_internal.hpp"
 #include "supervisor_internal.hpp"
 
+namespace promtact::sim::program {
+class Kills;
+} // namespace promtact::sim::program
+
 namespace promtact::sim::detail {
 
 /// What follows it in the describe() of a message enters the trace hash, and is not shown.
@@ -61,6 +65,14 @@ class NodeMessage {
 };
 
 class NodeInvariants;
+class NodeServer;
+
+/// A call of agree(). The key and the value are JSON.
+struct Claim {
+    std::string property{};
+    std::string key{};
+    std::string value{};
+};
 
 /// What the nodes of one run have in common.
 struct NodeWorld {
@@ -92,6 +104,12 @@ struct NodeWorld {
     /// Appends the next messages that the network gives a node in this step; not always all.
     std::function<void(NodeId, std::vector<const NodeMessage*>&)> arriving{};
     Supervisor* supervisor = nullptr;
+    NodeReports* reports = nullptr; // if the nodes may have any
+    const NodeOptions<NodeBase>* options = nullptr;
+    std::map<std::string, std::uint64_t, std::less<>> claims{}; // how many, by invariant
+    program::Kills* kills = nullptr;
+    NodeServer* server = nullptr; // on a real cluster, where the world has only one node
+    bool has_disk_faults = false;
 };
 
 class NodeHost final : public Files, private VirtualHost {
@@ -135,6 +153,10 @@ class NodeHost final : public Files, private VirtualHost {
     /// Calls it once the handler's effects so far have been carried out.
     void after_effects(std::function<void()> action);
     void answer_for_node(const engine::ClientAnswer& answer) { answers_.push_back(answer); }
+    /// The handler of an operation.
+    void offer(const Offer& offer);
+    /// In that handler. False if it has no operation left to accept or decline.
+    bool decide(bool accepts);
 
     /// At the start of a handler: the messages that the node's next handlers get, at the same time,
     /// as long as none of them uses a file or sends to the node itself.
@@ -142,6 +164,10 @@ class NodeHost final : public Files, private VirtualHost {
 
     [[nodiscard]] static NodeHost& of(const NodeBase& node) { return node.host_; }
 
+    [[nodiscard]] NodeWorld& world() const { return world_; }
+    /// Rises with each start of the node.
+    [[nodiscard]] std::uint64_t incarnation() const { return incarnation_; }
+    [[nodiscard]] const std::vector<Claim>& claims() const { return claims_; }
     [[nodiscard]] NodeDisk& disk() { return disk_; }
     [[nodiscard]] NodeId id() const { return id_; }
     /// Whether its next run() calls on_timer() without waiting for the disk, or ends a sync.
@@ -168,6 +194,7 @@ class NodeHost final : public Files, private VirtualHost {
 
   private:
     friend class sim::NodeBase;
+    friend class NodeServer;
 
     struct DiskRequest {
         IoKind kind = IoKind::read;
@@ -203,6 +230,14 @@ class NodeHost final : public Files, private VirtualHost {
     void run_arrived(engine::Outbox<NodeMessage>& outbox);
     void run_queued(engine::Outbox<NodeMessage>& outbox, bool ran);
     void start();
+    void construct();
+    /// For a NodeServer: calls the handler, and leaves its effects queued.
+    void enter(const std::function<void()>& handler);
+    [[nodiscard]] bool receive(NodeId from, std::string_view bytes) {
+        return node_->receive_encoded(from, bytes);
+    }
+    /// What an eventually consistent register's request asks for; nullptr for any other request.
+    [[nodiscard]] const Request* register_input(const Request& request) const;
     bool handle_next();
     template <class Handler>
     void call(Handler handler);
@@ -212,6 +247,9 @@ class NodeHost final : public Files, private VirtualHost {
     void note_answer(const engine::ClientAnswer& answer);
     void misuse(const std::string& text) const;
 
+    std::error_code try_io(const std::function<void()>& io);
+    /// Applies the request to a copy of the cache.
+    void apply_to(std::map<std::string, std::string>& files, const DiskRequest& request) const;
     bool load_files();
     bool complete(DiskRequest& request);
     bool submit(DiskRequest& request);
@@ -231,6 +269,7 @@ class NodeHost final : public Files, private VirtualHost {
     std::uint64_t sync_steps_;
     std::uint64_t now_ = 0;
     bool in_step_ = false; // run() is for a tick or a delivery, so what is due arrives at now_
+    std::uint64_t incarnation_ = 0;
     std::uint64_t draws_ = 0;
     std::uint64_t libc_draws_ = 0;
     const NodeMessage* arrived_ = nullptr;          // at an idle node, so it bypasses the inbox
@@ -250,7 +289,16 @@ class NodeHost final : public Files, private VirtualHost {
         effects_{};
     std::string open_name_{}; // of file number 0
     std::optional<std::uint64_t> leader_term_{};
-    bool io_failed_ = false;
+    bool io_failed_ = false; // or the node has asked to crash
+    std::vector<Claim> claims_{};
+    std::optional<Offer> offer_{}; // of this handler, until it is accepted or declined
+    /// A call of try_io() in a run with disk faults.
+    struct Attempt {
+        std::map<std::string, std::string> stored{}; // the cache without what is still queued
+        bool begun = false;                          // the effects before it have been carried out
+        int error = 0;
+    };
+    std::optional<Attempt> attempt_{};
 };
 
 } // namespace promtact::sim::detail

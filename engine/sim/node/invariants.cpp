@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <algorithm>
+#include <map>
 #include <string>
 #include <utility>
+
+#include <fmt/format.h>
 
 #include "coverage_internal.hpp"
 #include "invariants_internal.hpp"
@@ -18,6 +21,42 @@ bool may_crash(const Scenario& scenario) {
            });
 }
 
+/// The invariant of agree(): each key has one value, on all nodes and throughout the run.
+class Agreement {
+  public:
+    explicit Agreement(std::string property) : property_(std::move(property)) {}
+
+    Holds operator()(const std::vector<const NodeBase*>& nodes) {
+        for (const NodeBase* node : nodes) {
+            const NodeHost& host = NodeHost::of(*node);
+            const std::vector<Claim>& claims = host.claims();
+            for (std::size_t& next = seen_[{host.id(), host.incarnation()}]; next < claims.size();
+                 ++next)
+                if (claims[next].property == property_) add(host.id(), claims[next]);
+        }
+        return conflict_;
+    }
+
+  private:
+    struct First {
+        NodeId node{};
+        std::string value{};
+    };
+
+    void add(NodeId node, const Claim& claim) {
+        const First& first = values_.try_emplace(claim.key, First{node, claim.value}).first->second;
+        if (first.value == claim.value || !conflict_.empty()) return;
+        conflict_ = fmt::format(
+            "for key {}, node {} has {} and node {} has {}", claim.key, first.node.value(),
+            first.value, node.value(), claim.value);
+    }
+
+    std::string property_;
+    std::map<std::pair<NodeId, std::uint64_t>, std::size_t> seen_{}; // claims, by incarnation
+    std::map<std::string, First> values_{};                          // by key
+    std::string conflict_{};
+};
+
 } // namespace
 
 NodeInvariants::NodeInvariants(
@@ -26,7 +65,7 @@ NodeInvariants::NodeInvariants(
     : hosts_(hosts), run_(std::move(run)), last_step_(scenario.steps),
       may_crash_(may_crash(scenario)) {
     for (const auto& property : options.invariants)
-        watched_.push_back({.holds = property.holds});
+        watched_.push_back({.holds = property.holds ? property.holds : Agreement(property.name)});
 }
 
 bool NodeInvariants::collect_nodes() {

@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -33,10 +34,30 @@ enum class Admission : std::uint8_t {
     withheld, // the node does not get it
 };
 
-class Supervisor {
-  public:
-    virtual ~Supervisor() = default;
+/// An operation as a node gets it.
+struct Offer {
+    std::string name{};
+    std::vector<NodeId> targets{};
+    /// Called when the effects of the handler have been carried out; never if the node crashes
+    /// first.
+    std::function<void(Tried)> done{};
+};
 
+/// Hears what nodes report. Like a message, a report counts only if the node survives the syncs
+/// before it.
+class NodeReports {
+  public:
+    virtual ~NodeReports() = default;
+
+    virtual void accepted(NodeId node, const Offer& offer) = 0;
+    virtual void
+    report_members(NodeId node, const std::set<NodeId>& members, std::uint64_t version) = 0;
+    /// value: sorted JSON
+    virtual void observe(NodeId node, const std::string& property, std::string value) = 0;
+};
+
+class Supervisor : public NodeReports {
+  public:
     /// Before the first step.
     virtual void attach(ClusterAccess cluster) = 0;
     /// As Parts::operate.
@@ -47,15 +68,5 @@ class Supervisor {
     virtual void crashed(NodeId node) = 0;
     virtual void end_step() = 0;
 };
-
-struct Supervision {
-    std::vector<std::string> operations{};
-    /// Of the session that is being started, which it must outlive; nullptr for none.
-    std::function<Supervisor*()> supervisor{};
-};
-
-Protocol supervised_protocol(
-    const std::string& name, const MakeNode& make, const NodeOptions<NodeBase>& options,
-    const Supervision& supervision);
 
 } // namespace promtact::sim::detail

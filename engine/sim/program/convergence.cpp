@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <algorithm>
+#include <numeric>
 
 #include <fmt/format.h>
 
@@ -13,22 +14,50 @@ namespace {
 constexpr std::string_view convergence_property = "replicas converge";
 constexpr std::uint64_t final_read_retry_steps = 20;
 
+const std::string& text_of_call(const Call* call) {
+    return call->invocation.text;
+}
+
 } // namespace
 
-Convergence::Convergence(const detail::ClusterAccess& cluster, QuietTime& quiet)
+Convergence::Convergence(const detail::ClusterAccess& cluster, QuietTime& quiet, bool of_model)
     : cluster_(cluster), quiet_(quiet), updates_(cluster.world->calls->name() == register_workload),
-      steps_needed_(quiet.within()) {}
+      of_model_(of_model), steps_needed_(quiet.within()) {}
 
 void Convergence::sent(NodeId node, const Request& request) {
     const Call* call = cluster_.world->calls->find(request.id);
     PROMTACT_ASSERT(call != nullptr);
     const Step now = cluster_.world->now();
     unanswered_[request.id] = {call, node, now};
+    if (of_model_) {
+        if (!call->invocation.changes &&
+            std::ranges::count(model_reads_, call->invocation.text, text_of_call) == 0)
+            model_reads_.push_back(call);
+        return;
+    }
     for (const KeyUpdate& one : updates_of(call->invocation.input)) {
         updates_.sent(
             {one.key, one.element},
             {node.value(), now.value(), call->invocation.text, one.deletes});
     }
+}
+
+std::vector<KeyView> Convergence::views_in(const Call& call, const engine::ClientAnswer& answer) {
+    const detail::CallLog& calls = *cluster_.world->calls;
+    if (!of_model_) return views_of(call.invocation.input, calls.output_of(answer));
+    if (answer.client != detail::supervisor_client) return {};
+    const std::string result = calls.words(answer);
+    if (std::ranges::count(model_results_, result) == 0) model_results_.push_back(result);
+    return {
+        {std::ranges::find(model_reads_, call.invocation.text, text_of_call) - model_reads_.begin(),
+         {std::ranges::find(model_results_, result) - model_results_.begin()}}};
+}
+
+std::vector<std::int64_t> Convergence::keys() const {
+    if (!of_model_) return updates_.keys();
+    std::vector<std::int64_t> all(model_reads_.size());
+    std::iota(all.begin(), all.end(), 0);
+    return all;
 }
 
 void Convergence::answered(const engine::ClientAnswer& answer) {
@@ -39,7 +68,9 @@ void Convergence::answered(const engine::ClientAnswer& answer) {
     const Step now = world.now();
     const bool is_final = answer.client == detail::supervisor_client;
     if (is_final) world.calls->complete(answer, now);
-    for (const KeyUpdate& one : updates_of(request.call->invocation.input)) {
+    const Invocation& invocation = request.call->invocation;
+    for (const KeyUpdate& one :
+         of_model_ ? std::vector<KeyUpdate>() : updates_of(invocation.input)) {
         if (answer.done) {
             updates_.acknowledged(
                 {one.key, one.element}, now.value(), fmt::format("step {}", now.value()));
@@ -49,13 +80,13 @@ void Convergence::answered(const engine::ClientAnswer& answer) {
     }
     if (!answer.done) return;
     servers_.insert(request.node);
-    const std::any& output = world.calls->output_of(answer);
-    std::vector<KeyView> views = views_of(request.call->invocation.input, output);
+    std::vector<KeyView> views = views_in(*request.call, answer);
     for (const KeyView& view : views) {
-        if (!view.elements.empty())
+        if (!of_model_ && !view.elements.empty())
             updates_.returned({view.key, view.elements[0]}, request.node.value(), now.value());
     }
-    if (request.call->invocation.changes) quiet_.disturb(now);
+    if (invocation.changes) quiet_.disturb(now);
+    model_updated_ = model_updated_ || (of_model_ && invocation.changes);
     if (!is_final || !round_ || request.step < round_->began) return;
     world.last_read = request.step;
     ++world.successes; // the clients may have stopped before the faults did
@@ -73,8 +104,10 @@ void Convergence::send_reads(Step now) {
         if (!due || !cluster_.runs(node)) continue;
         for (const std::int64_t key : round_->keys) {
             if (replica.values.contains(key)) continue;
-            cluster_.submit(
-                node, calls.invoke_last(detail::supervisor_client, read_of(calls.name(), key)));
+            const Invocation read = of_model_
+                                        ? model_reads_[static_cast<std::size_t>(key)]->invocation
+                                        : read_of(calls.name(), key);
+            cluster_.submit(node, calls.invoke_last(detail::supervisor_client, read));
         }
     }
 }
@@ -92,9 +125,16 @@ std::optional<Breach> Convergence::divergence() const {
             const Reading& other =
                 first.try_emplace(key, Reading{node.value(), elements}).first->second;
             if (std::ranges::equal(other.elements, elements)) continue;
-            const std::string text = fmt::format(
-                "{}, {}{}", when(), key == 0 ? "" : fmt::format("in k{} ", key),
-                difference_of(other, {node.value(), elements}));
+            const auto result = [this](const auto& one) {
+                return model_results_[static_cast<std::size_t>(one[0])];
+            };
+            const std::string text =
+                of_model_ ? fmt::format(
+                                "{}, node {} has {} and node {} has {}", when(), other.node,
+                                result(other.elements), node.value(), result(elements))
+                          : fmt::format(
+                                "{}, {}{}", when(), key == 0 ? "" : fmt::format("in k{} ", key),
+                                difference_of(other, {node.value(), elements}));
             return Breach{
                 .property = std::string(convergence_property), .broken = {text, "differ"}};
         }
@@ -103,6 +143,7 @@ std::optional<Breach> Convergence::divergence() const {
 }
 
 std::optional<Breach> Convergence::lost_update() const {
+    if (of_model_) return std::nullopt;
     for (const auto& [key, elements] : round_->replicas.begin()->second.values) {
         if (const std::optional<std::string> lost = updates_.lost(key, elements)) {
             return Breach{
@@ -139,12 +180,13 @@ std::optional<Breach> Convergence::end_step(const std::set<NodeId>& members) {
         round_.reset();
         decided_.reset();
     }
-    if (!quiet_since_ || quiet_.has_endless_clients() || updates_.count() == 0) return std::nullopt;
+    if (!quiet_since_ || quiet_.has_endless_clients() || !has_updates()) return std::nullopt;
+    if (of_model_ && model_reads_.empty()) return std::nullopt;
     const Step now = cluster_.world->now();
     if (!round_) {
         // Rounds repeat, because replicas can part again, as when they drop their tombstones.
         if (now < decided_.value_or(*quiet_since_) + quiet_.within()) return std::nullopt;
-        round_ = Round{now, updates_.keys()};
+        round_ = Round{now, keys()};
         for (const NodeId node : members)
             round_->replicas[node].answered = now;
     }
@@ -167,8 +209,10 @@ PropertyCount Convergence::count() const {
     if (decided_ || !count.from) return count;
     if (quiet_.has_endless_clients()) {
         count.unchecked = R"(the clients never stop; give the workload an "end")";
-    } else if (updates_.count() == 0) {
+    } else if (!has_updates()) {
         count.unchecked = "no update was acknowledged";
+    } else if (of_model_ && model_reads_.empty()) {
+        count.unchecked = "the clients sent no operation with Access::read";
     } else if (const std::optional<NodeId> node = round_ ? unread_member() : std::nullopt) {
         count.unchecked = fmt::format(
             "the run ended before node {} served the final reads of step {}", node->value(),

@@ -23,8 +23,10 @@ namespace promtact::sim::program {
 
 class Convergence {
   public:
-    /// Requires: the run has one of eventual_workloads(). Lifetime: both outlive it.
-    Convergence(const detail::ClusterAccess& cluster, QuietTime& quiet);
+    /// of_model: the workload is a user's model. Its keys are then the different reads that the
+    /// clients have sent, and the workload itself checks for lost updates.
+    /// Requires: the workload is from as_eventual(). Lifetime: both outlive it.
+    Convergence(const detail::ClusterAccess& cluster, QuietTime& quiet, bool of_model);
 
     void sent(NodeId node, const Request& request);
     void answered(const engine::ClientAnswer& answer);
@@ -50,6 +52,10 @@ class Convergence {
         std::map<NodeId, Replica> replicas{};
     };
 
+    [[nodiscard]] std::vector<KeyView>
+    views_in(const Call& call, const engine::ClientAnswer& answer);
+    [[nodiscard]] std::vector<std::int64_t> keys() const;
+    [[nodiscard]] bool has_updates() const { return updates_.count() > 0 || model_updated_; }
     void send_reads(Step now);
     [[nodiscard]] std::optional<Breach> divergence() const;
     [[nodiscard]] std::optional<Breach> lost_update() const;
@@ -60,6 +66,10 @@ class Convergence {
     const detail::ClusterAccess& cluster_;
     QuietTime& quiet_;
     consistency::AcknowledgedUpdates updates_;
+    bool of_model_;
+    bool model_updated_ = false;
+    std::vector<const Call*> model_reads_{};        // by key
+    std::vector<std::string> model_results_{};      // by element
     std::map<std::uint64_t, Receipt> unanswered_{}; // by request
     std::set<NodeId> servers_{};                    // have served a request
     std::optional<Round> round_{};

@@ -7,8 +7,10 @@
 
 #include <fmt/format.h>
 
+#include <promtact/sim/program_wire.hpp>
 #include <promtact/sim/workloads.hpp>
 
+#include "call_log_internal.hpp"
 #include "eventual_workloads_internal.hpp"
 
 namespace promtact::sim::program {
@@ -41,8 +43,8 @@ std::optional<HistoryReport> invalid_view(const Call& read, KeyView view, const 
 
 class EventualRun : public WorkloadRun {
   public:
-    [[nodiscard]] std::string property() const final { return "reads return what was written"; }
-    HistoryReport check(std::span<const Call> calls, const std::function<bool()>&) final {
+    [[nodiscard]] std::string property() const override { return "reads return what was written"; }
+    HistoryReport check(std::span<const Call> calls, const std::function<bool()>&) override {
         Origins origins;
         for (const Call& call : calls) {
             for (const KeyUpdate& update : updates_of(call.invocation.input))
@@ -84,7 +86,7 @@ class EventualRegisters final : public EventualRun {
 };
 
 /// The operations of another workload, without its check.
-class EventualCollections final : public EventualRun {
+class EventualCollections : public EventualRun {
   public:
     explicit EventualCollections(std::unique_ptr<WorkloadRun> strong)
         : strong_(std::move(strong)) {}
@@ -96,8 +98,24 @@ class EventualCollections final : public EventualRun {
     }
     void observe(const Call& call) override { strong_->observe(call); }
 
+  protected:
+    [[nodiscard]] WorkloadRun& strong() const { return *strong_; }
+
   private:
     std::unique_ptr<WorkloadRun> strong_;
+};
+
+/// Of a sequential model, only the state after all updates is known.
+class EventualModel final : public EventualCollections {
+  public:
+    using EventualCollections::EventualCollections;
+
+    [[nodiscard]] std::string property() const override {
+        return "the final reads show each update once";
+    }
+    HistoryReport check(std::span<const Call> calls, const std::function<bool()>&) override {
+        return strong().check_final_reads(calls);
+    }
 };
 
 Workload without_level(Workload workload) {
@@ -107,21 +125,32 @@ Workload without_level(Workload workload) {
 
 } // namespace
 
-std::vector<WorkloadType> eventual_workloads() {
-    std::vector<WorkloadType> types = built_in_workloads();
-    for (WorkloadType& type : types) {
-        type.start = [strong = type.start](const Workload& one) -> std::unique_ptr<WorkloadRun> {
-            if (!strong) return std::make_unique<EventualRegisters>(one.deletes);
-            return std::make_unique<EventualCollections>(strong(without_level(one)));
-        };
-        type.refuse = [strong = type.refuse](const Workload& one) -> std::optional<Objection> {
-            if (strong) return strong(without_level(one));
-            if (one.compare_and_sets.value_or(Ppm{}) == Ppm{}) return std::nullopt;
-            return Objection{
-                "workload.compareAndSets", "an eventually consistent register has no cas"};
-        };
-    }
-    return types;
+const WorkloadType*
+converging_type(const NodeOptions<NodeBase>& options, const Scenario& scenario) {
+    if (!scenario.workload) return nullptr;
+    const std::string& level = scenario.workload->consistency;
+    if (level.empty() ? !options.eventually_consistent : level != eventual_consistency)
+        return nullptr;
+    const WorkloadType* type = detail::find_type(options.workloads, *scenario.workload);
+    const bool own_check =
+        type != nullptr && type->start && type->origin == WorkloadType::Origin::other;
+    return own_check ? nullptr : type;
+}
+
+WorkloadType as_eventual(WorkloadType type) {
+    const bool of_model = type.origin == WorkloadType::Origin::model;
+    type.start = [strong = type.start,
+                  of_model](const Workload& one) -> std::unique_ptr<WorkloadRun> {
+        if (!strong) return std::make_unique<EventualRegisters>(one.deletes);
+        if (of_model) return std::make_unique<EventualModel>(strong(without_level(one)));
+        return std::make_unique<EventualCollections>(strong(without_level(one)));
+    };
+    type.refuse = [strong = type.refuse](const Workload& one) -> std::optional<Objection> {
+        if (strong) return strong(without_level(one));
+        if (one.compare_and_sets.value_or(Ppm{}) == Ppm{}) return std::nullopt;
+        return Objection{"workload.compareAndSets", "an eventually consistent register has no cas"};
+    };
+    return type;
 }
 
 std::vector<KeyUpdate> updates_of(const std::any& input) {

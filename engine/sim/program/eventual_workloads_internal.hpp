@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// The built-in workloads under eventual consistency. Their check allows any stale read; Convergence
+// The workloads under eventual consistency. Their check allows any stale read; Convergence
 // checks what the replicas end up with.
 #pragma once
 
@@ -15,8 +15,11 @@
 
 namespace promtact::sim::program {
 
+/// The scenario's workload if the run checks it for convergence in place of linearizability.
+const WorkloadType* converging_type(const NodeOptions<NodeBase>& options, const Scenario& scenario);
 /// The register's input is a Request, and its output a SetModel::Output of at most one element.
-std::vector<WorkloadType> eventual_workloads();
+/// Requires: it is from converging_type()
+WorkloadType as_eventual(WorkloadType type);
 
 /// A set has the key 0.
 struct KeyUpdate {

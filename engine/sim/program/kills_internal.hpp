@@ -32,12 +32,10 @@ class Kills final : public EventSink {
 
     /// Takes in a fault whose roles were resolved during the run.
     void expect(const Fault& fault);
-    /// Each incarnation calls it first. Lifetime: `notify` is called until the node crashes,
-    /// and the disk is used until the run ends.
-    void enrol(NodeId node, detail::NodeDisk& disk, Notify notify) {
-        disks_[node] = &disk;
-        running_[node] = std::move(notify);
-    }
+    /// Before each incarnation starts. Lifetime: the disk is used until the run ends.
+    void enrol(NodeId node, detail::NodeDisk& disk) { disks_[node] = &disk; }
+    /// Lifetime: `notify` is called until the node crashes.
+    void listen(NodeId node, Notify notify) { running_[node] = std::move(notify); }
     /// Returns what the engine must get in place of the argument, which may be nullptr.
     EventSink* intercept(EventSink* sink);
     /// Between two steps, where no lookahead expects another event.

@@ -9,8 +9,11 @@
 
 namespace promtact::sim::program {
 
-std::set<NodeId> initial_members(const Scenario& scenario) {
-    const std::uint64_t count = setting_of(scenario, std::string(members_setting), scenario.nodes);
+std::set<NodeId> initial_members(const NodeOptions<NodeBase>& options, const Scenario& scenario) {
+    const std::uint64_t count =
+        options.operations.empty()
+            ? scenario.nodes
+            : setting_of(scenario, std::string(members_setting), scenario.nodes);
     std::set<NodeId> members;
     // The shrinker removes nodes and leaves the setting.
     for (std::uint32_t id = 1; id <= count && id <= scenario.nodes; ++id)

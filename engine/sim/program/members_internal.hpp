@@ -17,8 +17,9 @@
 
 namespace promtact::sim::program {
 
-/// Nodes 1 to the setting "members", or all.
-std::set<NodeId> initial_members(const Scenario& scenario);
+/// Nodes 1 to the setting "members", or all. Without operations, that setting is the protocol's
+/// own.
+std::set<NodeId> initial_members(const NodeOptions<NodeBase>& options, const Scenario& scenario);
 
 template <class Nodes>
 consistency::NodeSet numbers_of(const Nodes& nodes) {

@@ -15,7 +15,6 @@
 
 #include "kills_internal.hpp"
 #include "node/host_internal.hpp"
-#include "oversight_internal.hpp"
 #include "own_workload_internal.hpp"
 #include "run_internal.hpp"
 
@@ -41,12 +40,11 @@ std::string message_event(std::uint64_t now, NodeId from, std::string_view body)
     return fmt::to_string(text);
 }
 
-/// An "agree" effect.
-struct Claim {
-    std::string property{};
-    std::string key{};
-    std::string value{};
-};
+detail::JsonText as_json(std::string text) {
+    detail::JsonText json;
+    json.text = std::move(text);
+    return json;
+}
 
 std::string number_or_null(std::optional<std::uint64_t> number) {
     return number ? std::to_string(*number) : "null";
@@ -73,24 +71,14 @@ std::string register_fields(const Request& request) {
 
 std::string model_fields(const std::any& input) {
     if (const auto* own = std::any_cast<OwnInput>(&input)) return own->fields();
-    if (const auto* eventual = std::any_cast<Request>(&input)) return register_fields(*eventual);
     const JsonRequest request = to_json(input);
     return fmt::format(R"("f":"{}","value":{})", request.f, request.value);
 }
 
-constexpr const char* read_value_rule =
-    R"(the "value" of a read must be an unsigned integer or null)";
-
 Result<std::any> model_output(const std::any& input, const JsonValue& value) {
     if (std::any_cast<OwnInput>(&input) != nullptr)
         return std::any(OwnOutput{json_line(value, JsonStyle::sorted)});
-    const auto* eventual = std::any_cast<Request>(&input);
-    if (eventual == nullptr) return output_from_json(input, &value);
-    if (eventual->command != Command::read || value.kind == JsonKind::null)
-        return std::any(SetModel::Output{});
-    if (value.kind != JsonKind::integer || value.negative)
-        return Error{Errc::format, 0, read_value_rule};
-    return std::any(SetModel::Output{{static_cast<std::int64_t>(value.integer)}});
+    return output_from_json(input, &value);
 }
 
 std::string undeclared(const Effect& effect, std::string_view list) {
@@ -104,15 +92,13 @@ class ProgramNode final : public Node<JsonMessage> {
     explicit ProgramNode(const std::shared_ptr<Program>& program)
         : run_(*program->current), incarnation_(run_.begin(id())) {
         if (run_.hello().runtime && run_.revision != Revision::first) host().disk().hold_tree();
-        if (run_.kills != nullptr) {
-            run_.kills->enrol(id(), host().disk(), [this](std::string_view event, NodeId peer) {
+        if (Kills* kills = host().world().kills) {
+            kills->listen(id(), [this](std::string_view event, NodeId peer) {
                 host().post([this, event, peer] {
                     handle(event, fmt::format(R"("peer":{})", peer.value()));
                 });
             });
         }
-        if (run_.oversight == nullptr) return;
-        own_host_ = &run_.oversight->enrol(id(), [this](const Offer& one) { on_operation(one); });
     }
     ~ProgramNode() override { run_.end(incarnation_); }
 
@@ -124,14 +110,11 @@ class ProgramNode final : public Node<JsonMessage> {
         handle("timer", fmt::format(R"("timer":{})", timer));
     }
     void on_request(const Request& request) override;
+    AdminAnswer on_admin(const AdminOperation& operation) override;
     [[nodiscard]] std::string describe() const override { return state_; }
-
-    [[nodiscard]] const Incarnation& incarnation() const { return incarnation_; }
-    [[nodiscard]] const std::vector<Claim>& claims() const { return claims_; }
 
   private:
     [[nodiscard]] detail::NodeHost& host() const { return detail::NodeHost::of(*this); }
-    void on_operation(const Offer& offer);
     void handle(std::string_view event, const std::string& fields);
     void handle(const std::string& fields);
     [[nodiscard]] std::vector<std::string> upcoming_events() const;
@@ -145,9 +128,6 @@ class ProgramNode final : public Node<JsonMessage> {
     Run& run_;
     Incarnation& incarnation_;
     std::string state_{};
-    std::vector<Claim> claims_{};
-    detail::NodeHost* own_host_ = nullptr; // if the run has an Oversight
-    std::optional<Offer> offer_{};         // of this event, until it is accepted or declined
 };
 
 void ProgramNode::on_start() {
@@ -169,10 +149,8 @@ void ProgramNode::on_start() {
     }
     std::string optional = stamps.empty() ? "" : R"(,"stamps":{)" + stamps + "}";
     if (run_.hello().runtime && run_.revision == Revision::first) optional += R"(,"revision":1)";
-    if (!run_.hello().operations.empty()) {
-        const std::set<NodeId> initial = initial_members(run_.scenario());
-        optional += R"(,"members":)" + json_ids({initial.begin(), initial.end()});
-    }
+    if (!run_.hello().operations.empty())
+        optional += R"(,"members":)" + json_ids(initial_members());
     handle(
         "start",
         fmt::format(
@@ -181,13 +159,13 @@ void ProgramNode::on_start() {
             workload_name(run_.hello(), run_.scenario()), settings, contents, optional));
 }
 
-void ProgramNode::on_operation(const Offer& offer) {
-    offer_ = offer;
+/// An "accept" or "decline" effect decides it, at its place among the effects.
+AdminAnswer ProgramNode::on_admin(const AdminOperation& operation) {
     handle(
         "operation",
-        fmt::format(R"("operation":"{}","targets":{})", offer.name, json_ids(offer.targets)));
-    if (offer_) own_host_->after_effects([done = offer.done] { done(Tried::not_now); });
-    offer_.reset();
+        fmt::format(
+            R"("operation":"{}","targets":{})", operation.name, json_ids(operation.targets)));
+    return AdminAnswer::postpone;
 }
 
 void ProgramNode::on_request(const Request& request) {
@@ -265,7 +243,8 @@ std::string ProgramNode::apply_reply(const Effect& effect) {
     } else if (request.command != Command::read || value.kind == JsonKind::null) {
         reply(request);
     } else {
-        if (value.kind != JsonKind::integer || value.negative) return read_value_rule;
+        if (value.kind != JsonKind::integer || value.negative)
+            return R"(the "value" of a read must be an unsigned integer or null)";
         reply(request, value.integer);
     }
     return {};
@@ -305,8 +284,8 @@ std::string ProgramNode::apply_to_properties(const Effect& effect) {
     } else if (effect.kind == EffectKind::agree) {
         if (std::ranges::count(hello.invariants, effect.name) == 0)
             return undeclared(effect, "invariants");
-        ++run_.claims[effect.name];
-        claims_.push_back({effect.name, effect.text, json_line(effect.value, JsonStyle::sorted)});
+        agree(
+            effect.name, as_json(effect.text), as_json(json_line(effect.value, JsonStyle::sorted)));
     } else if (effect.kind == EffectKind::reach) {
         if (std::ranges::count(hello.goals, effect.name) == 0) return undeclared(effect, "goals");
         reach(effect.name);
@@ -316,116 +295,54 @@ std::string ProgramNode::apply_to_properties(const Effect& effect) {
     return {};
 }
 
-/// Like a message, these count only if the node survives the syncs before them.
 std::string ProgramNode::apply_to_oversight(const Effect& effect) {
     if (effect.kind == EffectKind::observe) {
         if (std::ranges::count(run_.hello().eventually, effect.name) == 0)
             return undeclared(effect, "eventually");
-        const std::string value = json_line(effect.value, JsonStyle::sorted);
-        own_host_->after_effects(
-            [this, name = effect.name, value] { run_.oversight->observe(id(), name, value); });
+        observe(effect.name, as_json(json_line(effect.value, JsonStyle::sorted)));
     } else if (effect.kind == EffectKind::members) {
         if (run_.hello().operations.empty())
             return R"(it needs "operations" in the answer to hello)";
-        const std::set<NodeId> nodes(effect.nodes.begin(), effect.nodes.end());
-        if (const std::uint32_t last = nodes.rbegin()->value(); last > cluster_size())
+        if (const std::uint32_t last = std::ranges::max(effect.nodes).value();
+            last > cluster_size())
             return fmt::format("there is no node {} among {}", last, cluster_size());
-        own_host_->after_effects([this, nodes, version = effect.amount] {
-            run_.oversight->report_members(id(), nodes, version);
-        });
-    } else {
-        if (!offer_) return "this event has no operation left to accept or decline";
-        const bool accepts = effect.kind == EffectKind::accept;
-        own_host_->after_effects([this, accepts, offer = *offer_] {
-            if (accepts) run_.oversight->accepted(id(), offer);
-            offer.done(accepts ? Tried::taken : Tried::refused);
-        });
-        offer_.reset();
+        set_members(effect.nodes, effect.amount);
+    } else if (!host().decide(effect.kind == EffectKind::accept)) {
+        return "this event has no operation left to accept or decline";
     }
     return {};
 }
 
-/// The invariant that each key has one value, on all nodes and throughout the run.
-class Agreement {
-  public:
-    explicit Agreement(std::string property) : property_(std::move(property)) {}
-
-    Holds operator()(const std::vector<const ProgramNode*>& nodes) {
-        for (const ProgramNode* node : nodes) {
-            const std::vector<Claim>& claims = node->claims();
-            for (std::size_t& next = seen_[&node->incarnation()]; next < claims.size(); ++next)
-                if (claims[next].property == property_) add(node->id(), claims[next]);
-        }
-        return conflict_;
-    }
-
-  private:
-    struct First {
-        NodeId node{};
-        std::string value{};
-    };
-
-    void add(NodeId node, const Claim& claim) {
-        const First& first = values_.try_emplace(claim.key, First{node, claim.value}).first->second;
-        if (first.value == claim.value || !conflict_.empty()) return;
-        conflict_ = fmt::format(
-            "for key {}, node {} has {} and node {} has {}", claim.key, first.node.value(),
-            first.value, node.value(), claim.value);
-    }
-
-    std::string property_;
-    std::map<const Incarnation*, std::size_t> seen_{}; // how many of its claims; never iterated
-    std::map<std::string, First> values_{};            // by key
-    std::string conflict_{};
-};
-
-// The program is shared with the protocol.
-Protocol protocol_with(const std::shared_ptr<Program>& program, std::vector<WorkloadType> types) {
-    const Hello& hello = program->hello;
-    std::vector<NodeOptions<ProgramNode>::Property> invariants;
-    invariants.reserve(hello.invariants.size());
-    for (const std::string& name : hello.invariants)
-        invariants.push_back({name, Agreement(name)});
+NodeOptions<NodeBase> options_of(const Hello& hello) {
     NodeOptions<NodeBase> options{
-        .invariants = detail::erased_properties<ProgramNode>(invariants),
+        .within = hello.within,
         .answer_within = hello.answer_within,
         .goals = hello.goals,
         .settings = hello.settings,
-        .workloads = std::move(types)};
-    // The first of a name counts, so a program's own workload hides a built-in one.
-    for (auto name = hello.workloads.rbegin(); name != hello.workloads.rend(); ++name)
-        options.workloads.insert(options.workloads.begin(), own_workload(program, *name));
-    detail::Supervision supervision{
-        .supervisor = [program] { return program->current->oversight; }};
+        .workloads = built_in_workloads(),
+        .eventually_consistent = hello.eventual,
+        .kills = hello.kills};
+    for (const std::string& name : hello.invariants)
+        options.invariants.push_back({name});
+    for (const std::string& name : hello.eventually)
+        options.eventually.push_back({name});
     for (const OperationType& type : hello.operations)
-        supervision.operations.push_back(type.name);
-    if (!hello.operations.empty()) {
-        options.settings.push_back({std::string(members_setting), 1, nodes_max, true});
-        options.settings.push_back({std::string(nemesis_setting), 0, 64});
-    }
-    if (hello.kills) options.settings.push_back({std::string(kill_setting), 0, 100});
-    return detail::supervised_protocol(
-        std::string(name_prefix) + hello.name,
-        [program] { return std::make_unique<ProgramNode>(program); }, options, supervision);
+        options.operations.emplace_back(type.name.c_str(), type.to_leader);
+    return options;
 }
 
 } // namespace
 
 // The program is shared with the protocol.
 Protocol node_protocol_of(const std::shared_ptr<Program>& program) {
-    const Protocol strong = protocol_with(program, built_in_workloads());
-    const Protocol eventual = protocol_with(program, eventual_workloads());
-    const auto select = [program, strong, eventual](const Case& run) -> const Protocol& {
-        return is_eventual(program->hello, run.scenario) ? eventual : strong;
-    };
-    Protocol protocol = strong;
-    protocol.problems = [select](const Case& run) { return select(run).problems(run); };
-    protocol.start = [select](const Case& run) { return select(run).start(run); };
-    if (program->hello.operations.empty()) return protocol;
-    protocol.nemesis = [program](Case& run, std::uint64_t count_max) {
-        draw_operations(program->hello.operations, run, count_max);
-    };
-    return protocol;
+    const Hello& hello = program->hello;
+    NodeOptions<NodeBase> options = options_of(hello);
+    // The first of a name counts, so a program's own workload hides a built-in one.
+    for (auto name = hello.workloads.rbegin(); name != hello.workloads.rend(); ++name)
+        options.workloads.insert(options.workloads.begin(), own_workload(program, *name));
+    return detail::erased_protocol(
+        std::string(name_prefix) + hello.name,
+        [program] { return std::make_unique<ProgramNode>(program); }, options, false);
 }
 
 } // namespace promtact::sim::program

@@ -38,6 +38,10 @@ void ObservedProperty::observe(NodeId node, std::string value) {
 }
 
 std::string ObservedProperty::obstacle(const std::set<NodeId>& members) const {
+    if (predicate_) {
+        const Holds result = predicate_();
+        return result || !result.text().empty() ? result.text() : "it does not hold";
+    }
     for (const NodeId node : members) {
         const auto own = values_.find(node);
         if (own == values_.end())
@@ -70,8 +74,10 @@ std::optional<Breach> ObservedProperty::end_step(const std::set<NodeId>& members
         now - watched_since_ <= quiet_.within() || quiet_.follows_fault(now) ||
             quiet_.has_endless_clients());
     if (stability_.lapses() > lapses) last_lapse_ = fmt::format("{}: {}", now.value(), reason);
-    // Replicas that all follow a stream of updates need never be equal.
-    if (holds_ || (quiet_.has_endless_clients() && std::ranges::includes(advanced_, members))) {
+    // Replicas that all follow a stream of updates need never be equal. A predicate does not show
+    // whether they do, so count() leaves it to a continuation without clients.
+    const bool advances = predicate_ || std::ranges::includes(advanced_, members);
+    if (holds_ || (quiet_.has_endless_clients() && advances)) {
         owed_since_ = now;
         advanced_.clear();
     }
@@ -95,10 +101,10 @@ std::optional<Breach> ObservedProperty::flapping() const {
 
 PropertyCount ObservedProperty::count() const {
     const std::optional<Step> from = holds_ || !quiet_.since() ? quiet_.since() : owed_since_;
-    PropertyCount count =
-        quiet_.count(name_, from, quiet_.within(), holds_ || overdue_ || stability_.flaps());
+    const bool decided = predicate_ || holds_ || overdue_ || stability_.flaps();
+    PropertyCount count = quiet_.count(name_, from, quiet_.within(), decided);
     count.evaluations = evaluations_;
-    if (stability_.in_doubt()) mark_unsettled(count);
+    if (stability_.in_doubt() || (predicate_ && !holds_)) mark_unsettled(count);
     return count;
 }
 

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// A property of hello's "eventually": all members observe the same value, and not false or null.
+// A property of NodeOptions::eventually that must stay true: a predicate that has come to hold, or
+// that all members observe the same value, and not false or null.
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <set>
@@ -12,6 +14,7 @@
 #include <utility>
 
 #include <promtact/consistency/stability.hpp>
+#include <promtact/sim/holds.hpp>
 
 #include "quiet_internal.hpp"
 
@@ -21,8 +24,9 @@ namespace promtact::sim::program {
 class ObservedProperty {
   public:
     /// Lifetime: `quiet` outlives it.
-    ObservedProperty(std::string name, const QuietTime& quiet)
-        : name_(std::move(name)), quiet_(quiet) {}
+    ObservedProperty(
+        std::string name, const QuietTime& quiet, std::function<Holds()> predicate = {})
+        : name_(std::move(name)), quiet_(quiet), predicate_(std::move(predicate)) {}
 
     /// value: sorted JSON
     void observe(NodeId node, std::string value);
@@ -38,6 +42,7 @@ class ObservedProperty {
 
     std::string name_;
     const QuietTime& quiet_;
+    std::function<Holds()> predicate_; // empty: the nodes observe values
     std::map<NodeId, std::string> values_{};
     Step owed_since_{};
     Step watched_since_{};

@@ -14,7 +14,13 @@ constexpr Purpose target_purpose = user_purpose(10);
 
 } // namespace
 
-void draw_operations(std::span<const OperationType> types, Case& run, std::uint64_t count_max) {
+bool goes_to_leader(const AdminOperationType& type) {
+    return type.to_leader.value_or(
+        type.name == add_operation || type.name == remove_operation ||
+        type.name == transfer_operation);
+}
+
+void draw_operations(const NodeOptions<NodeBase>& options, Case& run, std::uint64_t count_max) {
     Scenario& scenario = run.scenario;
     Draw draw({scenario.seed, operation_purpose, 0});
     // Drawn faults end at 4/5 of the run, and an operation may have to wait for that.
@@ -26,7 +32,7 @@ void draw_operations(std::span<const OperationType> types, Case& run, std::uint6
             overlaps ? std::min(last, starts.back() + draw.between(0, 10)) : draw.between(1, last));
     }
     std::ranges::sort(starts);
-    std::size_t members = initial_members(scenario).size();
+    std::size_t members = initial_members(options, scenario).size();
     const auto count = [&members](const Operation& operation) {
         const std::size_t targets = std::max<std::size_t>(operation.nodes.size(), 1);
         if (operation.word == add_operation) members += targets;
@@ -35,7 +41,7 @@ void draw_operations(std::span<const OperationType> types, Case& run, std::uint6
     std::ranges::for_each(scenario.operations, count);
     for (const std::uint64_t start : starts) {
         std::vector<std::string> possible;
-        for (const OperationType& type : types) {
+        for (const AdminOperationType& type : options.operations) {
             if (consistency::has_target(type.name, members, scenario.nodes))
                 possible.push_back(type.name);
         }
@@ -87,22 +93,22 @@ void Operator::choose(
         attempt.receivers[to_leader ? leader : target] = Tried::not_now;
 }
 
-Tried Operator::operate(
-    const Operation& operation, const OperationType& type, std::uint64_t times) {
+Tried Operator::operate(const Operation& operation, bool to_leader, std::uint64_t times) {
     Attempt& attempt = attempts_[&operation];
     const auto count = [&attempt](Tried result) {
         return std::ranges::count_if(
             attempt.receivers, [result](const auto& one) { return one.second == result; });
     };
     if (count(Tried::not_now) == std::ssize(attempt.receivers))
-        choose(attempt, operation, type.to_leader, times);
+        choose(attempt, operation, to_leader, times);
     for (auto& receiver : attempt.receivers) {
         std::optional<Tried>& result = receiver.second;
         if (result != Tried::not_now || !cluster_.runs(receiver.first)) continue;
         result.reset(); // which keeps the entry until the node answers or crashes
-        deliver_(receiver.first, {operation.word, attempt.targets, [&result](Tried tried) {
-                                      result = tried;
-                                  }});
+        detail::NodeHost& host = cluster_.host(receiver.first);
+        const detail::Offer offer{
+            operation.word, attempt.targets, [&result](Tried tried) { result = tried; }};
+        host.post([&host, offer] { host.offer(offer); });
     }
     cluster_.run_handlers();
     const auto taken = count(Tried::taken);

@@ -5,10 +5,8 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <map>
 #include <optional>
-#include <span>
 #include <string>
 #include <vector>
 
@@ -18,27 +16,20 @@
 
 namespace promtact::sim::program {
 
-/// Protocol::nemesis of a program.
-void draw_operations(std::span<const OperationType> types, Case& run, std::uint64_t count_max);
+/// Protocol::nemesis of nodes that have operations.
+void draw_operations(const NodeOptions<NodeBase>& options, Case& run, std::uint64_t count_max);
 
-/// An "operation" event.
-struct Offer {
-    std::string name{};
-    std::vector<NodeId> targets{};
-    /// Called when the effects of the answer have been carried out; never if the node crashes
-    /// first.
-    std::function<void(Tried)> done{};
-};
+/// Whether the leader gets the operation, and not each of its targets.
+bool goes_to_leader(const AdminOperationType& type);
 
 class Operator {
   public:
-    using Deliver = std::function<void(NodeId, Offer)>;
     /// Lifetime: the cluster and the members outlive it.
-    Operator(const detail::ClusterAccess& cluster, const Members& members, Deliver deliver)
-        : cluster_(cluster), members_(members), deliver_(std::move(deliver)) {}
+    Operator(const detail::ClusterAccess& cluster, const Members& members)
+        : cluster_(cluster), members_(members) {}
 
     /// As Parts::operate.
-    Tried operate(const Operation& operation, const OperationType& type, std::uint64_t times);
+    Tried operate(const Operation& operation, bool to_leader, std::uint64_t times);
     void crashed(NodeId node);
     /// Whether a member has yet to decide about its last offer.
     [[nodiscard]] bool awaits_member(const Operation& operation) const;
@@ -55,7 +46,6 @@ class Operator {
 
     const detail::ClusterAccess& cluster_;
     const Members& members_;
-    Deliver deliver_;
     std::map<const Operation*, Attempt> attempts_{}; // nothing depends on their order
 };
 

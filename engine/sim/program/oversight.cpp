@@ -52,32 +52,22 @@ constexpr std::string_view operation_advice =
 
 } // namespace
 
-bool is_eventual(const Hello& hello, const Scenario& scenario) {
-    if (!scenario.workload) return false;
-    const std::string& level = scenario.workload->consistency;
-    return level.empty() ? hello.eventual : level == eventual_consistency;
-}
-
-Oversight::Oversight(const Hello& hello, const Case& run)
-    : hello_(hello), quiet_(run, hello.within) {
-    for (const std::string& name : hello.eventually)
-        observed_.try_emplace(name, name, quiet_);
+Oversight::Oversight(const NodeOptions<NodeBase>& options, const Case& run)
+    : options_(options), quiet_(run, options.within) {
+    for (const auto& property : options.eventually)
+        if (!property.holds) observed_.try_emplace(property.name, property.name, quiet_);
 }
 
 void Oversight::attach(detail::ClusterAccess cluster) {
     cluster_ = std::move(cluster);
     const Scenario& scenario = cluster_.world->scenario;
-    // Without operations, a setting "members" is the program's own.
-    const std::set<NodeId> initial =
-        initial_members(hello_.operations.empty() ? Scenario{.nodes = scenario.nodes} : scenario);
+    const std::set<NodeId> initial = initial_members(options_, scenario);
     members_.emplace(cluster_, initial);
     ledger_ = consistency::OperatorLedger(numbers_of(initial));
-    operator_.emplace(cluster_, *members_, [this](NodeId node, Offer offer) {
-        cluster_.host(node).post(
-            [this, node, event = std::move(offer)] { receivers_.at(node)(event); });
-    });
-    if (is_eventual(hello_, scenario)) convergence_.emplace(cluster_, quiet_);
-    for (const OperationType& type : hello_.operations)
+    operator_.emplace(cluster_, *members_);
+    if (const WorkloadType* type = converging_type(options_, scenario))
+        convergence_.emplace(cluster_, quiet_, type->origin == WorkloadType::Origin::model);
+    for (const AdminOperationType& type : options_.operations)
         declare_goal(type.name);
 }
 
@@ -95,10 +85,11 @@ void Oversight::declare_goal(const std::string& operation) {
 }
 
 Tried Oversight::operate(const Operation& operation, std::uint64_t times) {
-    const auto type = std::ranges::find(hello_.operations, operation.word, &OperationType::name);
-    PROMTACT_ASSERT(type != hello_.operations.end());
+    const auto type =
+        std::ranges::find(options_.operations, operation.word, &AdminOperationType::name);
+    PROMTACT_ASSERT(type != options_.operations.end());
     excuse_operations();
-    const Tried tried = operator_->operate(operation, *type, times);
+    const Tried tried = operator_->operate(operation, goes_to_leader(*type), times);
     const Step now = cluster_.world->now();
     const std::size_t index = indices_.try_emplace(&operation, indices_.size()).first->second;
     ++offers_;
@@ -126,7 +117,6 @@ void Oversight::answered(const engine::ClientAnswer& answer) {
 }
 
 void Oversight::crashed(NodeId node) {
-    receivers_.erase(node);
     operator_->crashed(node);
     ledger_.crashed(node.value());
     quiet_.disturb(cluster_.world->now());
@@ -158,7 +148,8 @@ PropertyCount Oversight::finish_count() const {
     std::optional<Step> from = quiet_.since();
     if (from && unfinished) from = std::max(*from, Step(unfinished->since));
     PropertyCount count = quiet_.count(
-        std::string(finish_property), from, std::max(hello_.within, hello_.answer_within), true);
+        std::string(finish_property), from, std::max(options_.within, options_.answer_within),
+        true);
     count.evaluations = offers_;
     if (from && unfinished) mark_unsettled(count);
     return count;
@@ -190,13 +181,26 @@ void Oversight::end_step() {
         if (!breach_) breach_ = property.end_step(members_->all(), cluster_.world->now());
 }
 
-detail::NodeHost& Oversight::enrol(NodeId node, std::function<void(const Offer&)> on_operation) {
-    receivers_[node] = std::move(on_operation);
-    return cluster_.host(node);
+Holds Oversight::on_members(const NodeOptions<NodeBase>::Property& property) const {
+    // "All nodes agree" must not come true because some of them are hidden.
+    std::vector<const NodeBase*> all;
+    for (const NodeId id : members_->all())
+        all.push_back(cluster_.host(id).node());
+    return std::ranges::count(all, nullptr) > 0 ? Holds(false) : property.holds(all);
+}
+
+bool Oversight::is_undisturbed() const {
+    return !disturbed_ || cluster_.world->now() - *disturbed_ >= options_.within;
+}
+
+void Oversight::keep_true(const NodeOptions<NodeBase>::Property& property) {
+    const std::string name = property.name + " stays true";
+    observed_.try_emplace(name, name, quiet_, [this, property] { return on_members(property); });
 }
 
 void Oversight::disturb() {
     detail::NodeWorld& world = *cluster_.world;
+    disturbed_ = world.now();
     quiet_.disturb(world.now());
     if (world.progress) world.progress->operated(world.now());
 }
@@ -208,7 +212,7 @@ void Oversight::note_tested(std::string_view operation) {
     if (known->second.accepted > 0) cluster_.world->goals->reach(known->second.goal);
 }
 
-void Oversight::accepted(NodeId node, const Offer& offer) {
+void Oversight::accepted(NodeId node, const detail::Offer& offer) {
     notes_.emplace_back(node, fmt::format("{} {}: accepted", offer.name, json_ids(offer.targets)));
     ledger_.accepted(
         {offer.name, numbers_of(offer.targets), node.value(),
@@ -220,7 +224,7 @@ void Oversight::accepted(NodeId node, const Offer& offer) {
     if (!changes_members(offer.name)) note_tested(offer.name);
     if (offer.name != snapshot_operation) disturb();
     if (offer.name != remove_operation || ledger_.has_reports()) return;
-    // The program may never report its members, and the target must not be accused for that.
+    // The nodes may never report its members, and the target must not be accused for that.
     std::set<NodeId> rest = members_->all();
     for (const NodeId target : offer.targets)
         rest.erase(target);
@@ -283,7 +287,7 @@ void Oversight::count_properties(std::vector<PropertyCount>& all) const {
         if (tested > 0) continue;
         std::string& reason = all.back().unchecked;
         reason = is_scripted(scenario, name) ? "no node accepted it" : operation_advice;
-        if (coverage.accepted > 0) reason = R"(no "members" effect has shown the change)";
+        if (coverage.accepted > 0) reason = "no reported configuration has shown the change";
     }
 }
 

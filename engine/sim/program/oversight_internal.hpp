@@ -15,18 +15,16 @@
 #include <vector>
 
 #include "convergence_internal.hpp"
+#include "kills_internal.hpp"
 #include "observed_internal.hpp"
 #include "operator_internal.hpp"
 
 namespace promtact::sim::program {
 
-/// Whether the run is checked for convergence in place of linearizability.
-bool is_eventual(const Hello& hello, const Scenario& scenario);
-
 class Oversight final : public detail::Supervisor, private engine::FateEditor {
   public:
-    /// Lifetime: the hello outlives it.
-    Oversight(const Hello& hello, const Case& run);
+    /// Lifetime: the options outlive it.
+    Oversight(const NodeOptions<NodeBase>& options, const Case& run);
 
     // For the cluster.
     void attach(detail::ClusterAccess cluster) override;
@@ -37,11 +35,18 @@ class Oversight final : public detail::Supervisor, private engine::FateEditor {
     void end_step() override;
 
     // For the nodes.
-    /// Each incarnation calls it first. Returns its host.
-    detail::NodeHost& enrol(NodeId node, std::function<void(const Offer&)> on_operation);
-    void accepted(NodeId node, const Offer& offer);
-    void report_members(NodeId node, const std::set<NodeId>& members, std::uint64_t version);
-    void observe(NodeId node, const std::string& property, std::string value);
+    void accepted(NodeId node, const detail::Offer& offer) override;
+    void
+    report_members(NodeId node, const std::set<NodeId>& members, std::uint64_t version) override;
+    void observe(NodeId node, const std::string& property, std::string value) override;
+
+    // For the predicates of NodeOptions::eventually.
+    /// The predicate's result for the members; false while one of them is down.
+    [[nodiscard]] Holds on_members(const NodeOptions<NodeBase>::Property& property) const;
+    /// Whether no operation has disturbed the last `within` steps.
+    [[nodiscard]] bool is_undisturbed() const;
+    /// The property has come to hold, and must stay true from now on.
+    void keep_true(const NodeOptions<NodeBase>::Property& property);
 
     // For the session.
     /// Both return what the engine must get in place of the argument, which may be nullptr.
@@ -71,14 +76,14 @@ class Oversight final : public detail::Supervisor, private engine::FateEditor {
     [[nodiscard]] PropertyCount finish_count() const;
     [[nodiscard]] std::optional<Breach> overdue_operation() const;
 
-    const Hello& hello_;
+    const NodeOptions<NodeBase>& options_;
     QuietTime quiet_;
     detail::ClusterAccess cluster_{};
     std::optional<Members> members_{}; // from attach(), as the next
     std::optional<Operator> operator_{};
     std::optional<Convergence> convergence_{};
     std::map<std::string, ObservedProperty> observed_{};
-    std::map<NodeId, std::function<void(const Offer&)>> receivers_{};
+    std::optional<Step> disturbed_{};                         // by the last operation
     std::map<std::string, Coverage, std::less<>> coverage_{}; // by operation
     consistency::OperatorLedger ledger_{};
     std::map<NodeId, std::optional<std::uint64_t>> terms_{}; // in which each node leads
@@ -90,5 +95,10 @@ class Oversight final : public detail::Supervisor, private engine::FateEditor {
     std::unique_ptr<EventSink> sink_{};
     std::optional<Breach> breach_{};
 };
+
+/// Gives the run the verdicts of its oversight and the events of its kills. Lifetime: `inner` owns
+/// both, and either may be nullptr.
+std::unique_ptr<Session>
+with_oversight(std::unique_ptr<Session> inner, Oversight* oversight, Kills* kills);
 
 } // namespace promtact::sim::program

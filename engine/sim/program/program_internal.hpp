@@ -33,6 +33,10 @@ inline constexpr std::string_view nondeterminism_key = "nondeterminism";
 /// not answer as it must
 Result<Protocol> protocol_of(const Options& options);
 
+/// The files of code that the command loads until a node has started, apart from the system's, and
+/// the scripts beside them, which a handler may import later. Without ptrace, only the latter.
+std::vector<std::string> module_files(const std::vector<std::string>& argv);
+
 /// Ends the audits of this process, which shrinks an audited failure or will give no verdict.
 void end_audits();
 /// While set, a missed liveness bound is not audited as a failure, because another run decides it.

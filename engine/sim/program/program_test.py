@@ -70,6 +70,7 @@ class Project(unittest.TestCase):
         return self.shell(f"promtact simulate -c s.json {flags} {NODE}", code)
 
     def sweep(self, code, flags="", seeds=4):
+        flags = flags if "--strategy" in flags else f"--strategy random {flags}"
         return self.shell(f"promtact sweep -c s.json --jobs 1 --seeds {seeds} {flags} {NODE}", code)
 
     def printed(self, label, output):

@@ -13,8 +13,6 @@
 #include <promtact/sim/packages.hpp>
 
 #include "forwarding_session_internal.hpp"
-#include "kills_internal.hpp"
-#include "oversight_internal.hpp"
 #include "run_internal.hpp"
 
 namespace promtact::sim::program {
@@ -25,77 +23,35 @@ struct RunOwner {
     // The program is shared with the protocol.
     RunOwner(std::shared_ptr<Program> shared, const Case& plan)
         : program(std::move(shared)), run(*program, plan.scenario) {
-        const Hello& hello = program->hello;
-        if (!hello.operations.empty() || !hello.eventually.empty() ||
-            is_eventual(hello, plan.scenario))
-            run.oversight = &oversight.emplace(hello, plan);
-        if (hello.kills) run.kills = &kills.emplace(plan);
         run.revision = plan.revision;
         program->current = &run;
     }
     std::shared_ptr<Program> program; // shared with the protocol, which a session may outlive
     Run run;
-    std::optional<Oversight> oversight{};
-    std::optional<Kills> kills{};
 };
 
 class ProgramSession final : private RunOwner, public ForwardingSession {
   public:
     // The program is shared with the protocol.
     ProgramSession(std::shared_ptr<Program> shared, const Protocol& cluster, const Case& plan)
-        : RunOwner(std::move(shared), plan), ForwardingSession(cluster.start(plan)) {
-        ProgramSession::edit_fates(nullptr);
-        if (kills) ProgramSession::observe(nullptr);
-    }
+        : RunOwner(std::move(shared), plan), ForwardingSession(cluster.start(plan)) {}
 
-    void observe(EventSink* sink) override {
-        if (oversight) sink = oversight->intercept(sink);
-        inner().observe(kills ? kills->intercept(sink) : sink);
-    }
-    void edit_fates(engine::FateEditor* editor) override {
-        inner().edit_fates(oversight ? oversight->intercept(editor) : editor);
-    }
-    bool aim(std::size_t fault, const Fault& resolved) override {
-        if (kills) kills->expect(resolved);
-        return inner().aim(fault, resolved);
-    }
     bool step() override {
         if (has_own_stop()) return false;
         program->current = &run;
         const bool goes_on = inner().step();
-        if (kills) kills->tell_nodes();
-        if (goes_on && oversight && oversight->breach()) stop_with(*oversight->breach(), place());
-        if (oversight && !conflict_at_ && !oversight->conflict().empty()) conflict_at_ = place();
         note_failure();
         return goes_on && !has_own_stop();
     }
     void finish(const std::function<bool()>& give_up) override {
         if (!has_own_stop()) inner().finish(give_up);
-        if (conflict_at_ && (!stop() || stop()->verdict == engine::Verdict::stuck)) {
-            stop_with(
-                {engine::Verdict::fail,
-                 std::string(consistency::configuration_property),
-                 {oversight->conflict()}},
-                *conflict_at_);
-        }
-        if (oversight && !stop()) {
-            if (const auto breach = oversight->last_breach()) stop_with(*breach, place());
-        }
         // A task that has died is a common cause of a stall.
         if (!stop() || stop()->verdict == engine::Verdict::stuck) run.close_all();
         run.finish(stop());
         note_failure();
     }
-    /// An invariant about which no node has said anything was not checked.
     [[nodiscard]] std::vector<PropertyCount> properties() const override {
         std::vector<PropertyCount> all = inner().properties();
-        for (const std::string& name : run.hello().invariants) {
-            PropertyCount& one = *std::ranges::find(all, name, &PropertyCount::name);
-            const auto claims = run.claims.find(name);
-            one.evaluations = claims == run.claims.end() ? 0 : claims->second;
-            if (one.evaluations == 0) one.unchecked = R"(no node had an "agree" effect for it)";
-        }
-        if (oversight) oversight->count_properties(all);
         if (run.hello().runtime && !program->confines) {
             all.push_back(
                 {.name = "native code stays in the simulation",
@@ -118,11 +74,6 @@ class ProgramSession final : private RunOwner, public ForwardingSession {
     }
 
   private:
-    void stop_with(const Breach& breach, const engine::RunPlace& at) {
-        set_stop(
-            {breach.verdict, breach.broken.text, at,
-             engine::Violation{breach.property, breach.broken, at}});
-    }
     void note_failure() {
         const std::optional<Failure>& failure = run.failure();
         if (!failure) return;
@@ -138,8 +89,6 @@ class ProgramSession final : private RunOwner, public ForwardingSession {
         }
         set_stop(std::move(own));
     }
-
-    std::optional<engine::RunPlace> conflict_at_{};
 };
 
 /// Greets the program, and finds out whether audits can shift its clocks.

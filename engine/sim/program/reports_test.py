@@ -196,14 +196,28 @@ class Reports(Project):
         self.ring("self.check(True, 'counts are small')")
         self.assertNotIn("never evaluated", self.shell(f"promtact regress found {NODE}"))
         self.ring("pass")
-        self.expect(self.shell(f"promtact regress found {NODE}"),
-                    '"counts are small" was never evaluated', "1 of them without evaluating")
-        report = json.loads(self.shell(f"promtact regress found --json {NODE}"))
+        self.expect(self.shell(f"promtact regress found {NODE}", 1),
+                    "counts are small: it was never evaluated", "verdict   vacuous")
+        report = json.loads(self.shell(f"promtact regress found --json {NODE}", 1))
         self.assertEqual(report["cases"][0]["evaluations"], 0)
         self.ring("for name in [*range(40), 'counts are small']: self.check(True, str(name))")
-        output = self.shell(f"promtact regress found {NODE}")
-        self.expect(output, "too many names to tell")
-        self.assertNotRegex(output, "never evaluated|without evaluating")
+        self.expect(self.shell(f"promtact regress found {NODE}", 1), "too many names to tell")
+        self.ring("if count > 20: self.check(True, 'counts are small')")
+        self.shell(f"promtact regress found {NODE}")
+
+    def test_resume_notices_a_changed_module(self):
+        self.ring("import lazy; self.check(True, 'it runs')")
+        os.mkdir("lib")
+        self.environment["PYTHONPATH"] = "lib"
+        self.shell("sed -i '1i import early' node.py; touch lazy.py lib/early.py")
+
+        def starts_again():
+            return "all seeds run again" in self.sweep(0, "--out sweep.json --resume")
+        starts_again()
+        self.assertFalse(starts_again())
+        for module in ("lib/early.py", "lazy.py"):
+            self.shell(f"echo '# changed' >> {module}")
+            self.assertTrue(starts_again(), module)
 
     def test_a_chaos_project_is_simulated_only_if_a_protocol_is_named(self):
         self.shell("promtact new db --template chaos")

@@ -28,8 +28,6 @@
 
 namespace promtact::sim::program {
 
-class Kills;
-class Oversight;
 class Run;
 
 /// What the runs of a protocol share. They take turns on one thread.
@@ -118,10 +116,7 @@ class Run {
     [[nodiscard]] const Hello& hello() const { return program_.hello; }
     [[nodiscard]] const Scenario& scenario() const { return scenario_; }
 
-    std::map<std::uint64_t, Request> requests{};   // by id; any node may answer
-    std::map<std::string, std::uint64_t> claims{}; // how many, by invariant
-    Oversight* oversight = nullptr;                // if the run needs one
-    Kills* kills = nullptr;                        // if the program has asked for them
+    std::map<std::uint64_t, Request> requests{}; // by id; any node may answer
     Revision revision = Revision::current;
 
   private:

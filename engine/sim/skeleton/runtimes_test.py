@@ -25,7 +25,7 @@ SEARCH_PATHS = {"PYTHONPATH": str(PACKAGES / "python"), "NODE_PATH": str(PACKAGE
 ALONE = {"seed": 1, "nodes": 1, "steps": 100}
 RESTART = {**ALONE, "settings": {"killPercent": 0},
            "faults": [{"type": "restart", "nodes": [1], "start": 50}]}
-SWEEP = "sweep --jobs 1 --shrink-runs 0 --runs "
+SWEEP = "sweep --strategy random --jobs 1 --shrink-runs 0 --runs "
 
 
 def start(seed: int) -> dict:

@@ -418,13 +418,21 @@ class Engine {
                 with_disk(members_.id(node), [](auto& disk) { disk.follow_crash(); });
             cluster_->crash(members_.id(node));
             network_.purge(members_.id(node), config_.crash_loses_sent);
-            waiting_.take(members_.id(node)); // and nobody hears of them
+            lose_waiting(members_.id(node));
         } else {
             log_.halt(
                 Verdict::invalid, "the plan crashes node " +
                                       std::to_string(members_.id(node).value()) +
                                       ", but the cluster has no crash() and restart()" +
                                       detail::expected_hooks({Hook::crash, Hook::restart}));
+        }
+    }
+    /// The requests that waited at a paused node are lost in its crash. Only the cluster of
+    /// sim::Node tells their clients; any other client waits for its timeout.
+    void lose_waiting(NodeId id) {
+        for ([[maybe_unused]] const ClientOperation& lost : waiting_.take(id)) {
+            if constexpr (requires { cluster_->lose_request(id, lost); })
+                cluster_->lose_request(id, lost);
         }
     }
     void restart_node(std::uint32_t node) {

@@ -27,7 +27,8 @@ struct Abilities {
     bool corrupt = false;
     bool size = false;
     bool disk = false;
-    bool serve = false; // clients
+    bool serve = false;  // clients
+    bool leader = false; // it can say which node leads
 };
 
 template <class C, class W = C>

@@ -17,10 +17,13 @@
 
 namespace promtact::sim {
 
-/// The rules by which a node program is simulated. A saved case keeps those of its release.
+/// The rules by which nodes are simulated. A saved case keeps those of its release.
 enum class Revision : std::uint8_t {
     first = 1, // up to 0.8.0: a kill loses unsynced data, and any directory's sync covers all
-    current = 2,
+    /// 0.9.0: the crash of a paused node tells no client, and a predicate of
+    /// NodeOptions::eventually needs to hold only once.
+    second = 2,
+    current = 3,
 };
 
 struct Case {

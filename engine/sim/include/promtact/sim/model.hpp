@@ -40,6 +40,8 @@ namespace detail {
 lin::CheckOptions model_budget(std::size_t operations, const std::function<bool()>& give_up);
 /// calls: those that the decision's indices refer to
 HistoryReport model_report(const lin::ModelDecision& decision, std::span<const Call* const> calls);
+/// model: its operations are the calls, and the updates among them have no output
+HistoryReport final_reads_report(lin::detail::ErasedModel& model, std::span<const Call> calls);
 
 template <class Model>
 class ModelRun final : public WorkloadRun {
@@ -83,6 +85,15 @@ class ModelRun final : public WorkloadRun {
         if constexpr (requires { &Model::states_max; }) budget.states_max = model_.states_max;
         return model_report(lin::decide_model(model_, history, budget), checked);
     }
+    HistoryReport check_final_reads(std::span<const Call> calls) override {
+        std::vector<lin::ModelCall<Model>> history;
+        for (const Call& call : calls) {
+            history.push_back(typed_call(call));
+            if (call.invocation.changes) history.back().output.reset();
+        }
+        lin::detail::TypedModel<Model> typed(model_, history);
+        return final_reads_report(typed, calls);
+    }
 
   private:
     static lin::ModelCall<Model> typed_call(const Call& call) {
@@ -106,9 +117,13 @@ WorkloadType workload_of(Model model = {}) {
     if constexpr (requires { &Model::workload; }) {
         return model.workload();
     } else {
-        return {.name = std::string(Model::name), .start = [model](const Workload&) {
-                    return std::make_unique<detail::ModelRun<Model>>(model);
-                }};
+        const auto start = [model](const Workload&) {
+            return std::make_unique<detail::ModelRun<Model>>(model);
+        };
+        return {
+            .name = std::string(Model::name),
+            .start = start,
+            .origin = WorkloadType::Origin::model};
     }
 }
 

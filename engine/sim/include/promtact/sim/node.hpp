@@ -16,10 +16,11 @@
 #pragma once
 
 #include <any>
-#include <cstring>
+#include <system_error>
 #include <type_traits>
 #include <variant>
 
+#include <promtact/sim/encoding.hpp>
 #include <promtact/sim/holds.hpp>
 #include <promtact/sim/sim_main.hpp>
 #include <promtact/sim/workload_type.hpp>
@@ -41,7 +42,7 @@ using Command = engine::ClientCommand;
 ///
 /// Each sync blocks the node for the setting "syncSteps" (default 1). Whatever the handler does
 /// after it, including sending and replying, takes effect once it completes, and never if the node
-/// crashes first. An I/O error crashes and restarts the node.
+/// crashes first. An I/O error crashes and restarts the node, except in NodeBase::try_io().
 class Files {
   public:
     virtual ~Files() = default;
@@ -77,29 +78,54 @@ class Files {
     }
 };
 
-/// A plain struct as the content of a file.
-template <class T>
-std::string to_bytes(const T& value) {
-    static_assert(std::is_trivially_copyable_v<T>, "encode strings and containers yourself");
-    return {reinterpret_cast<const char*>(&value), sizeof value};
-}
-/// The reverse; nullopt if the file is missing or has another size.
-template <class T>
-std::optional<T> from_bytes(const std::optional<std::string>& bytes) {
-    static_assert(std::is_trivially_copyable_v<T>, "decode strings and containers yourself");
-    if (!bytes || bytes->size() != sizeof(T)) return std::nullopt;
-    T value{};
-    std::memcpy(&value, bytes->data(), sizeof value);
-    return value;
-}
+/// What an operator asks of the cluster: one of NodeOptions::operations.
+struct AdminOperation {
+    std::string name{};
+    std::vector<NodeId> targets{}; // such as the node to add
+};
+/// A postponed operation is offered again in the next step. An accepted one must finish.
+enum class AdminAnswer : std::uint8_t { accept, decline, postpone };
+
+/// An entry of NodeOptions::operations. "add", "remove" and "transfer" go to the leader, and any
+/// other operation to each of its targets, unless `leader` says otherwise.
+struct AdminOperationType {
+    AdminOperationType(const char* word, std::optional<bool> leader = std::nullopt)
+        : name(word), to_leader(leader) {}
+    std::string name;
+    std::optional<bool> to_leader;
+};
 
 namespace detail {
 class NodeHost;
+
+/// An argument of agree() or observe(): an integer, bool, NodeId or text, or an optional of one.
+struct JsonText {
+    JsonText() = default;
+    template <class T>
+    JsonText(const T& value) {
+        if constexpr (std::is_same_v<T, bool>) {
+            text = value ? "true" : "false";
+        } else if constexpr (std::is_integral_v<T>) {
+            text = std::to_string(value);
+        } else if constexpr (std::is_same_v<T, NodeId>) {
+            text = std::to_string(value.value());
+        } else if constexpr (!std::is_same_v<T, std::nullopt_t>) {
+            text = quote(value);
+        }
+    }
+    template <class T>
+    JsonText(const std::optional<T>& value) : JsonText(value ? JsonText(*value) : JsonText()) {}
+    static std::string quote(std::string_view value);
+
+    std::string text = "null";
+};
 
 /// Holds a message of any type. Its receivers and duplicates share it, and a run reuses it.
 struct Envelope {
     virtual ~Envelope() = default;
     [[nodiscard]] virtual std::string describe() const = 0;
+    /// Empty if the message has no encoding.
+    [[nodiscard]] virtual std::string encode() const = 0;
 
     Digest128 digest{};
     std::size_t references = 0;
@@ -108,8 +134,8 @@ struct Envelope {
 };
 } // namespace detail
 
-/// The part of Node that does not depend on the message type. Every handler is pure virtual, so a
-/// misspelt or mistyped one does not compile. Give those that you do not need an empty body.
+/// The part of Node that does not depend on the message type. The required handlers are pure
+/// virtual, so a misspelt one does not compile. Give those that you do not need an empty body.
 class NodeBase {
   public:
     NodeBase(const NodeBase&) = delete;
@@ -123,6 +149,9 @@ class NodeBase {
     virtual void on_request(const Request& request) = 0;
     /// The node's state in one line, for reports and the viewer.
     [[nodiscard]] virtual std::string describe() const = 0;
+
+    /// Needed only with NodeOptions::operations.
+    virtual AdminAnswer on_admin(const AdminOperation& operation);
 
     /// Ids run from NodeId(1) to NodeId(cluster_size()); value() gives the number.
     [[nodiscard]] NodeId id() const;
@@ -143,20 +172,29 @@ class NodeBase {
     std::uint64_t random(std::uint64_t low, std::uint64_t high);
     [[nodiscard]] Files& files();
     [[nodiscard]] const Files& files() const;
+    /// Calls `io`, which uses files(), and waits for the disk. Returns the first I/O error, which
+    /// then does not crash the node. Whatever `io` wrote, sent or replied after it does not happen.
+    /// Requires: `io` starts no asynchronous request, and does not call try_io()
+    [[nodiscard]] std::error_code try_io(const std::function<void()>& io);
 
     /// Asynchronous I/O on files(): the node goes on, and `done` runs later as a handler of its
     /// own, unless the node crashes first. Each request takes 1 to "asyncSteps" steps (default 3).
-    /// They complete in any order, except writes that overlap. An I/O error crashes and restarts
-    /// the node. More than 1,024 requests in flight fail the run. A completion may be empty.
+    /// They complete in any order, except writes that overlap. An I/O error runs `failed` instead,
+    /// or without that crashes and restarts the node. More than 1,024 requests in flight fail the
+    /// run. A completion may be empty.
     using Completion = std::function<void()>;
+    using IoErrorHandler = std::function<void(std::error_code)>;
     /// Both create the file if necessary, and files().read() sees the bytes at once. A crash keeps
     /// or loses each write that is in flight or not synced.
     void write_async(
-        const std::string& name, std::uint64_t offset, std::string_view bytes, Completion done);
-    void append_async(const std::string& name, std::string_view bytes, Completion done);
+        const std::string& name, std::uint64_t offset, std::string_view bytes, Completion done,
+        IoErrorHandler failed = {});
+    void append_async(
+        const std::string& name, std::string_view bytes, Completion done,
+        IoErrorHandler failed = {});
     /// Like files().sync(), it covers only the writes that completed before the call.
-    void sync_async(const std::string& name, Completion done);
-    void sync_directory_async(Completion done);
+    void sync_async(const std::string& name, Completion done, IoErrorHandler failed = {});
+    void sync_directory_async(Completion done, IoErrorHandler failed = {});
 
     /// The request succeeded. value: what a read found, nullopt for an absent key.
     /// The replies of a run are checked for linearizability.
@@ -175,12 +213,27 @@ class NodeBase {
 
     /// Fails the run, naming the property, unless it holds.
     void check(bool holds, std::string_view property);
+    /// Fails the run if any node ever gives the key another value, as in
+    /// `agree("one leader per term", term, id())`. NodeOptions::invariants must name the property.
+    void agree(std::string_view property, detail::JsonText key, detail::JsonText value);
+    /// In the end all members must keep observing the same value, other than false and nullopt.
+    /// NodeOptions::eventually must name the property.
+    void observe(std::string_view property, detail::JsonText value);
     /// Counts a goal of NodeOptions::goals as reached.
     void reach(std::string_view goal);
     /// The scenario's value for one of NodeOptions::settings.
     [[nodiscard]] std::uint64_t setting(std::string_view name, std::uint64_t fallback) const;
     /// Says that this node leads in a term, or no longer does, for faults aimed at "leader".
     void set_leader_term(std::optional<std::uint64_t> term);
+
+    /// The configuration to bootstrap from: with NodeOptions::operations, nodes 1 to the setting
+    /// "members", and by default all. The other nodes run too.
+    [[nodiscard]] std::vector<NodeId> initial_members() const;
+    /// Reports a committed configuration. The highest version from any node counts.
+    void set_members(const std::vector<NodeId>& members, std::uint64_t version);
+    /// For a fault of your own: the node crashes and restarts, once what the handler has done so
+    /// far has taken effect. The call returns, but nothing after it is sent or stored.
+    void crash_here();
 
   private:
     friend class detail::NodeHost;
@@ -190,6 +243,8 @@ class NodeBase {
     detail::Envelope& unused_envelope(MakeEnvelope make, std::string_view label);
     void post_erased(NodeId to, detail::Envelope& envelope);
     virtual void receive_erased(NodeId from, const detail::Envelope& envelope) = 0;
+    /// False if the bytes are no message.
+    virtual bool receive_encoded(NodeId from, std::string_view bytes) = 0;
 
     detail::NodeHost& host_;
 };
@@ -200,6 +255,9 @@ class NodeBase {
 template <class Message>
 class Node : public NodeBase {
   public:
+    /// Whether the node can run on a real cluster; see has_encoding().
+    static constexpr bool encodes_messages() { return detail::Encoding<Message>::exists; }
+
     virtual void on_message(NodeId from, const Message& message) = 0;
 
   protected:
@@ -216,6 +274,10 @@ class Node : public NodeBase {
   private:
     struct TypedEnvelope final : detail::Envelope {
         [[nodiscard]] std::string describe() const override { return label_of(*message); }
+        [[nodiscard]] std::string encode() const override {
+            if constexpr (encodes_messages()) return detail::Encoding<Message>::encode(*message);
+            return {};
+        }
         std::optional<Message> message{};
     };
     detail::Envelope& pack(const Message& message) {
@@ -228,6 +290,15 @@ class Node : public NodeBase {
     }
     void receive_erased(NodeId from, const detail::Envelope& envelope) final {
         on_message(from, *static_cast<const TypedEnvelope&>(envelope).message);
+    }
+    bool
+    receive_encoded([[maybe_unused]] NodeId from, [[maybe_unused]] std::string_view bytes) final {
+        if constexpr (encodes_messages()) {
+            const std::optional<Message> message = detail::Encoding<Message>::decode(bytes);
+            if (message) on_message(from, *message);
+            return message.has_value();
+        }
+        return false;
     }
     template <class T>
     static std::string label_of(const T& message) {
@@ -243,11 +314,18 @@ class Node : public NodeBase {
     }
 };
 
+/// Drops the messages for which `allows`, which must be a pure function, returns false.
+struct NodeInjector {
+    std::string name{};
+    std::function<bool(const engine::Attempt&)> allows{};
+};
+
 /// Optional properties and parameters of a protocol whose nodes have type N.
 template <class N>
 struct NodeOptions {
     /// Each run gets its own copy of the predicate, so a mutable lambda can keep history.
-    /// It returns a bool, or text that says what is wrong: see Holds.
+    /// It returns a bool, or text that says what is wrong: see Holds. A property without a
+    /// predicate is one for agree() or observe().
     struct Property {
         std::string name{};
         std::function<Holds(const std::vector<const N*>&)> holds{};
@@ -257,8 +335,8 @@ struct NodeOptions {
     /// Select nodes by id(), not by position. What a handler did is not held against a node that
     /// crashes before the handler's syncs complete.
     std::vector<Property> invariants{};
-    /// Liveness: must hold once for all nodes, at most `within` steps after the last fault ends.
-    /// A run that ends before it can tell is vacuous, as for answer_within.
+    /// Liveness: must hold for all members at most `within` steps after the last fault ends, and
+    /// then stay true. A run that ends before it can tell is vacuous, as for answer_within.
     std::vector<Property> eventually{};
     std::uint64_t within = 100;
     /// Liveness: while requests wait, one must succeed at most this many steps after the last
@@ -270,26 +348,38 @@ struct NodeOptions {
     std::vector<SettingRange> settings{};
     /// What a scenario may give as the workload's "type", the default first. Empty: the register.
     std::vector<WorkloadType> workloads{};
+    /// What on_admin() takes: "add", "remove", "transfer", "snapshot", or names of your own, which
+    /// may stand for faults. A scenario scripts them, or its setting "nemesis" draws them.
+    std::vector<AdminOperationType> operations{};
+    /// Checks that the replicas converge in `within` quiet steps, in place of linearizability.
+    bool eventually_consistent = false;
+    /// Makes "killPercent" (default 50) of the crashes kills, which keep the unsynced files.
+    bool kills = false;
+    /// Faults of your own that drop messages. The liveness bounds do not wait for them to end.
+    std::vector<NodeInjector> injectors{};
 };
 
 namespace detail {
 
 using MakeNode = std::function<std::unique_ptr<NodeBase>()>;
 Protocol erased_protocol(
-    const std::string& name, const MakeNode& make, const NodeOptions<NodeBase>& options);
+    const std::string& name, const MakeNode& make, const NodeOptions<NodeBase>& options,
+    bool encodes_messages);
 
+/// A predicate over nodes of type N as one over NodeBase.
 template <class N>
 auto erased_properties(const std::vector<typename NodeOptions<N>::Property>& properties) {
     std::vector<NodeOptions<NodeBase>::Property> erased;
     for (const auto& property : properties) {
-        auto holds = [typed = property.holds, nodes = std::vector<const N*>()](
-                         const std::vector<const NodeBase*>& all) mutable {
+        erased.push_back({property.name});
+        if (!property.holds) continue;
+        erased.back().holds = [typed = property.holds, nodes = std::vector<const N*>()](
+                                  const std::vector<const NodeBase*>& all) mutable {
             nodes.clear();
             for (const NodeBase* node : all)
                 nodes.push_back(static_cast<const N*>(node));
             return typed(nodes);
         };
-        erased.push_back({property.name, holds});
     }
     return erased;
 }
@@ -318,7 +408,12 @@ node_protocol(const std::string& name, const NodeOptions<N>& options = {}, Argum
          .answer_within = options.answer_within,
          .goals = options.goals,
          .settings = options.settings,
-         .workloads = options.workloads});
+         .workloads = options.workloads,
+         .operations = options.operations,
+         .eventually_consistent = options.eventually_consistent,
+         .kills = options.kills,
+         .injectors = options.injectors},
+        N::encodes_messages());
 }
 
 } // namespace promtact::sim

@@ -331,6 +331,7 @@ Protocol protocol(const std::string& name, Parts<C> parts) {
     engine::Abilities abilities = engine::abilities_of<C>();
     abilities.crash |= misses.likely(engine::Hook::crash) || misses.likely(engine::Hook::restart);
     abilities.corrupt |= misses.likely(engine::Hook::corrupt);
+    abilities.leader = shared->leader_term != nullptr;
     return {
         .name = name,
         .abilities = abilities,

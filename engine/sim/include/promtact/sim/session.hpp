@@ -139,12 +139,14 @@ struct Protocol {
     Searching search{};
     /// What scenarios may decide.
     std::vector<SettingRange> settings{};
-    /// Optional. Adds up to so many incidents of the protocol's own choice to a run of the swarm
-    /// strategy, as the scenario's setting "nemesis" asks. It must be deterministic, and may run
+    /// Optional. Adds up to so many incidents of the protocol's own choice to a run with swarm
+    /// faults, as the scenario's setting "nemesis" asks. It must be deterministic, and may run
     /// the case in order to time faults by what happens in it.
     std::function<void(Case&, std::uint64_t incidents)> nemesis{};
     /// Optional. Prints warnings about the adapter on stderr, once per process.
     std::function<void()> warn{};
+    /// Optional. Runs one node as a node program on stdin and stdout, and returns the exit code.
+    std::function<int()> serve{};
 };
 
 } // namespace promtact::sim

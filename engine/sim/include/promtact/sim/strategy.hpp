@@ -22,9 +22,11 @@ enum class StrategyKind : std::uint8_t {
     swarm,  // the same, but each seed leaves out some kinds and has its own loss and delay
     pct,    // the same, and links have priorities that change at a few steps of the run
     guided, // plans that led to states of a new shape are changed and run again; see guide.hpp
+    mixed,  // half of the seeds as written, and half with swarm faults that often coincide
 };
 inline constexpr std::array all_strategies{
-    StrategyKind::random, StrategyKind::swarm, StrategyKind::pct, StrategyKind::guided};
+    StrategyKind::mixed, StrategyKind::random, StrategyKind::swarm, StrategyKind::pct,
+    StrategyKind::guided};
 std::string_view to_string(StrategyKind kind) noexcept;
 std::optional<StrategyKind> strategy_from(std::string_view word) noexcept;
 
@@ -38,7 +40,8 @@ struct FaultWeights {
 
     /// Rare but deep ones are not drowned by cheap ones: cuts and crashes weigh most.
     static FaultWeights usual();
-    /// "crash=5,pause=1". Errors: invalid_argument, naming the kinds there are
+    /// "crash=5,pause=1" has only those kinds, and "clock=0" has the usual ones without that.
+    /// Errors: invalid_argument, naming the kinds there are
     static Result<FaultWeights> parse(std::string_view text);
 };
 /// Whether any fault can be drawn by them.
@@ -47,7 +50,7 @@ bool can_draw(
 
 struct StrategyOptions {
     StrategyKind kind = StrategyKind::random;
-    std::uint32_t faults = 0; // drawn for each seed
+    std::uint32_t faults = 0; // drawn for each seed; for mixed, the most
     FaultWeights weights = FaultWeights::usual();
     std::uint32_t changes = 3; // pct: how often priorities change; the last change ends them
     /// swarm, guided: the longest delay of all messages that a seed may have, in steps. Timeouts of
@@ -67,8 +70,9 @@ Case plan(
 Case plan(
     const StrategyOptions& options, const Scenario& scenario, const Protocol& protocol,
     std::uint64_t seed);
-/// Whether that plan() calls the nemesis, and so may run the protocol.
-bool uses_nemesis(
-    const StrategyOptions& options, const Scenario& scenario, const Protocol& protocol);
+/// Whether that plan() may run the protocol, for its nemesis or to find its leader.
+bool plan_runs_protocol(
+    const StrategyOptions& options, const Scenario& scenario, const Protocol& protocol,
+    std::uint64_t seed);
 
 } // namespace promtact::sim

@@ -79,6 +79,9 @@ class WorkloadRun {
     /// calls: in order of invocation. give_up: true asks for `budget_exhausted`.
     virtual HistoryReport
     check(std::span<const Call> calls, const std::function<bool()>& give_up) = 0;
+    /// For Origin::model under eventual consistency, in place of check(): whether the final reads,
+    /// which are those of client 0, show each acknowledged update.
+    virtual HistoryReport check_final_reads(std::span<const Call> /*calls*/) { return {}; }
 };
 
 /// What a scenario selects with "workload": {"type": name}.
@@ -88,6 +91,9 @@ struct WorkloadType {
     std::function<std::unique_ptr<WorkloadRun>(const Workload&)> start{};
     /// Why it cannot run with these parameters, if so. Without it, "consistency" is refused.
     std::function<std::optional<Objection>(const Workload&)> refuse{};
+    /// The simulator checks convergence only for the workloads that it understands.
+    enum class Origin : std::uint8_t { other, built_in, model };
+    Origin origin = Origin::other;
 };
 
 } // namespace promtact::sim

@@ -57,5 +57,10 @@ JsonRequest to_json(const std::any& input);
 /// The Output for NodeBase::reply_with(). value: that of the reply; nullptr if it has none.
 /// Requires: as to_json(). Errors: format, saying what was expected
 Result<std::any> output_from_json(const std::any& input, const JsonValue* value);
+/// The reverse of to_json(). Errors: format
+Result<std::any> input_from_json(std::string_view f, const JsonValue& value);
+/// The reverse of output_from_json(). input: nullptr if another node received the request.
+/// Errors: format, if the output does not fit
+Result<std::string> output_to_json(const std::any* input, const std::any& output);
 
 } // namespace promtact::sim

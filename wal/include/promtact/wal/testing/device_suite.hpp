@@ -42,7 +42,8 @@ class Place {
     /// Ends a device that open() made. A place that cannot crash destroys it either way.
     virtual void end(std::unique_ptr<Device> device, End /*how*/) { device.reset(); }
 
-    /// End::crashed really loses what was not synced, in whole or in part.
+    /// End::crashed really loses what was not synced, in whole or in part. Without that, the
+    /// properties about durability are `untested`.
     [[nodiscard]] virtual bool models_crashes() const { return false; }
 
     /// Another process that opens a copy of this object finds the same content.
@@ -61,6 +62,7 @@ struct Finding {
         passed,
         failed,
         not_applicable, // the device does not offer what the property is about; words say what
+        untested,       // the log depends on it, and the place cannot show it; words say why
     };
     Outcome outcome = Outcome::passed;
     std::string words{}; // what was found; for passed: what could not be looked at, if anything
@@ -83,14 +85,18 @@ struct Property {
     std::function<Finding()> run{};
 };
 
-/// The reference's ten properties, on one file of the storage; those of the Storage contract; and
-/// those of a log on it, with faults between the two.
-/// Lifetime: the properties hold the factory
+/// The reference's ten properties and that of the largest append, on one file of the storage; those
+/// of the Storage contract; and those of a log on it, with faults between the two. Lifetime: the
+/// properties hold the factory
 std::vector<Property> device_suite(const StoragePlaceFactory& factory);
 
-/// The same for a device of four calls: the ten on the device itself, the others on the
+/// The same for a device of four calls: the first eleven on the device itself, the others on the
 /// DeviceStorage over it.
 std::vector<Property> device_suite(const DevicePlaceFactory& factory);
+
+/// Runs the properties, and prints each that did not pass and a verdict on stdout. Returns the exit
+/// code: 0 pass; 1 a property failed; 77 none failed, but one is untested
+int run_device_suite(const std::vector<Property>& properties);
 
 /// A place for the DeviceStorage over a place's device.
 std::unique_ptr<StoragePlace> lift(std::unique_ptr<DevicePlace> place);

@@ -15,13 +15,15 @@
 
 namespace promtact::wal_testing {
 
-/// Runs one property as a test. What does not apply is skipped, never green.
+/// Runs one property as a test. What does not apply or is untested is skipped, never green.
 class PropertyTest : public ::testing::Test {
   public:
     explicit PropertyTest(Property property) : property_(std::move(property)) {}
     void TestBody() override {
         const Finding finding = property_.run();
         if (finding.outcome == Finding::Outcome::not_applicable) GTEST_SKIP() << finding.words;
+        if (finding.outcome == Finding::Outcome::untested)
+            GTEST_SKIP() << "NOT TESTED: " << property_.claim << "; " << finding.words;
         EXPECT_EQ(finding.outcome, Finding::Outcome::passed)
             << property_.claim << "\n  but " << finding.words;
     }
