@@ -124,6 +124,7 @@ if(PROMTACT_TOOLS AND NOT PROMTACT_SANITIZE)
 endif()
 promtact_test(sim_program FILES program/wire_test.cpp program/build_identity_test.cpp DEPENDS promtact::sim_main)
 promtact_fuzz(sim program/answer_fuzz.cpp DEPENDS promtact::sim_main)
+promtact_fuzz(sim node/server_fuzz.cpp DEPENDS promtact::sim_main)
 if(PROMTACT_TOOLS AND NOT PROMTACT_SANITIZE)
   promtact_script_test(NodeProgram.AuditCache LABELS unit script sim
     COMMAND python3 -B engine/sim/program/audit_cache_test.py "$<TARGET_FILE:promtact>")

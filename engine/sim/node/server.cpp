@@ -105,6 +105,7 @@ Result<std::string> NodeServer::answer(std::string_view line) {
     if (kind == "start") PROMTACT_TRY(start(*event));
     if (!host_) return bad_event("the first event after hello must be start");
     host_->now_ = member_of(*event, "now").integer;
+    if (host_->now_ == UINT64_MAX) return bad_event(R"("now" leaves no time for a timer)");
     Result<void> handled;
     host_->enter([&] { handled = handle(kind, *event); });
     PROMTACT_TRY(handled);

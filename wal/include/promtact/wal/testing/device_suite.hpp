@@ -86,8 +86,8 @@ struct Property {
 };
 
 /// The reference's ten properties and that of the largest append, on one file of the storage; those
-/// of the Storage contract; and those of a log on it, with faults between the two. Lifetime: the
-/// properties hold the factory
+/// of the Storage contract; and those of a log on it, with faults between the two.
+/// Lifetime: the properties hold the factory
 std::vector<Property> device_suite(const StoragePlaceFactory& factory);
 
 /// The same for a device of four calls: the first eleven on the device itself, the others on the
