@@ -101,7 +101,11 @@ END
     limited=(prlimit --nofile=200 promtact gates run host_health --duration 200ms --election-timeout 1m
       --snapshot-size 16MiB --directory disk --host DB1.example.com)
     expect 1 'host: +DB1.example.com.*again with.* --waive open_files' "${limited[@]}"
-    "${limited[@]}" --waive open_files --waive typo >log 2>&1 || [[ $? == 1 ]] # the host may be busy
+    # Exit 1 below may come from a busy host. These gates alone replace no failure.
+    "${limited[@]}" --waive open_files >log 2>&1 || [[ $? == 1 ]]
+    expect 0 'stands until .* repeat promtact gates run .* --waive open_files' cat log
+    expect 1 '^$' grep 'again with.* --waive open_files' log
+    XDG_STATE_HOME=$work/fresh "${limited[@]}" --waive open_files --waive typo >log 2>&1 || [[ $? == 1 ]]
     expect 0 'warning: Open file limit .waived.*typo names no check.*; waived: open_files' cat log
     expect 1 '^$' grep '^failed check: Open file' log
     ;;
@@ -278,7 +282,8 @@ END
     mount -t overlay -o lowerdir=disk/lower,upperdir=disk/upper2,workdir=disk/work2 none over
     expect 0 'flushes +reach loop' "${durable[@]}" --directory over
     umount -l disk
-    expect 3 'not qualified' "${serve[@]}" -data-dir over/node
+    # On a busy host, the run above failed for its latency.
+    expect 3 'not qualified: .*( measured |p99)' "${serve[@]}" -data-dir over/node
     expect 77 'plug-pull in this directory.*flushes +not verified.*p99' "${durable[@]}" --directory over
     ;;
   Btrfs)

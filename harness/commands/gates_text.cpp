@@ -329,7 +329,8 @@ std::string measurements_text(const gates::RunOutcome& outcome, bool verbose) {
 
 // One line for each check that needs attention. The first part of a campaign may have scrolled
 // away, so the rows that only it has shown get their remedy again.
-std::string open_checks_text(const gates::HostVerdict& verdict, const SummaryOptions& options) {
+std::string open_checks_text(const gates::RunOutcome& outcome, const SummaryOptions& options) {
+    const gates::HostVerdict& verdict = outcome.verdict;
     std::string text;
     std::set<std::string> waivable;
     for (const gates::Check& row : verdict.checks) {
@@ -342,6 +343,8 @@ std::string open_checks_text(const gates::HostVerdict& verdict, const SummaryOpt
         if (row.result == gates::CheckResult::fail && gates::can_be_waived(row.id))
             waivable.insert(row.id);
     }
+    for (const std::string& id : outcome.settings.waived)
+        waivable.erase(id); // it failed in an earlier run
     std::string flags;
     for (const std::string& id : waivable)
         flags += " --waive " + printable(id);
@@ -463,7 +466,7 @@ std::string outcome_summary(const gates::RunOutcome& outcome, const SummaryOptio
     const bool verbose = options.verbose;
     std::string headline = "\n";
     if (!options.unfinished) {
-        headline += open_checks_text(verdict, options) + idle_waivers_text(outcome) +
+        headline += open_checks_text(outcome, options) + idle_waivers_text(outcome) +
                     gates_not_run_text(outcome, options);
     }
     headline += last_line(outcome, verbose);

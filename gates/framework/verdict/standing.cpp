@@ -77,15 +77,23 @@ void as_undecided(HostVerdict& verdict, const std::string& reason) {
     verdict.add(answer_row(disk_row, "Disk", verdict.disk, "run the gates"));
 }
 
-std::string why_no_answer(const PastRun& run, const Place& now, const Profile& asked) {
+// Says how the host differs from the one that the run measured; empty if it does not.
+std::string change_since(const PastRun& run, const Place& now) {
     if (run.place.kernel != now.kernel)
         return named(run) + " was under kernel " + run.place.kernel + ", and this is " + now.kernel;
     if (run.place.setup != now.setup)
         return named(run) + " measured " + run.place.setup + ", and this is " + now.setup;
-    if (!run.place.below.empty() && run.place.below != now.below)
+    if (!run.place.below.empty() && !now.below.empty() && run.place.below != now.below)
         return named(run) + " measured other drives than are now below the filesystem";
-    return run.profile == asked ? "a later failure has made " + named(run) + " out of date"
-                                : named(run) + " was for " + run.profile.text();
+    return {};
+}
+
+// Empty if the run's own verdict is the reason.
+std::string why_no_answer(const PastRun& run, const Place& now, const Profile& asked) {
+    if (std::string change = change_since(run, now); !change.empty()) return change;
+    if (run.profile != asked) return named(run) + " was for " + run.profile.text();
+    if (run.answer == Fitness::unknown) return {};
+    return "a later failure has made " + named(run) + " out of date";
 }
 
 HostVerdict chosen_host(const Choice& choice, const Place& now, const Profile& asked) {
@@ -108,8 +116,8 @@ HostVerdict chosen_host(const Choice& choice, const Place& now, const Profile& a
             as_undecided(verdict, named(*run) + " was for " + run->profile.text());
         verdict.safe_snapshot_bytes = run->snapshot_bytes;
         verdict.qualified_for_safe_size = true;
-    } else if (run->answer != Fitness::unknown || run->profile != asked) {
-        as_undecided(verdict, why_no_answer(*run, now, asked));
+    } else if (const std::string reason = why_no_answer(*run, now, asked); !reason.empty()) {
+        as_undecided(verdict, reason);
         verdict.advice = run->profile == asked ? "repeat " + run->command : "";
         verdict.safe_snapshot_bytes = 0;
     }
@@ -205,6 +213,12 @@ HostVerdict verdict_after_run(std::span<const PastRun> runs) {
     } else if (choice.pass != nullptr && choice.pass != &run) {
         verdict.advice = "for the probe and the server, the pass of " + named(*choice.pass) +
                          " still counts" + (verdict.advice.empty() ? "" : "; " + verdict.advice);
+    }
+    if (!choice.failures.empty() && choice.failures.front() != &run) {
+        for (const std::string& check : own.waived) {
+            if (std::ranges::count(choice.failures.front()->checks, check) > 0)
+                verdict.advice += " --waive " + check;
+        }
     }
     add_power_cut(verdict, choose_power_cut(runs, run.place));
     const bool measured = own.network.answer != Fitness::untested;
