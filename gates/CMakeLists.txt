@@ -45,7 +45,8 @@ if(PROMTACT_KERNEL)
                         ChangingAddresses TaskAndFileLimits PidsMax BusyCpu FailedCluster WithoutTlc
                         WithoutTun PlainChroot OneDirectory OneVerdict HostOnly KubernetesJob BelowALoop
                         SecondaryAddress OwnName Twins PodmanMask RootWithoutCapabilities AnonymousNamespaces
-                        SecondMachine DamagedBlock Waiver PresentState MemberWithData)
+                        SecondMachine DamagedBlock Waiver PresentState MemberWithData CachedVolume
+                        BatteryBackedCache LostCarrier)
     promtact_script_test(GateHosts.${case} KERNEL LABELS kernel
                          COMMAND gates/testing/hosts_test.sh $<TARGET_FILE:promtact> ${case})
   endforeach()

@@ -221,7 +221,7 @@ TEST(HardwareRules, AnArrayOfLvmIsReadFromItsStatus) {
     EXPECT_EQ(value("mirror", "2 253:1 253:2 349/350 1 AD 1 core"), "r-v is degraded");
     EXPECT_EQ(value("mirror", "2 253:1 253:2 349/350 1 FD 1 core"), "r-v refuses writes");
     EXPECT_EQ(value("writecache", "0 65280 65000 0"), "no row");
-    EXPECT_EQ(value("writecache", "-5 65280 65000 0"), "r-v refuses writes");
+    EXPECT_EQ(value("writecache", "1 65280 65000 0"), "r-v refuses writes");
     EXPECT_EQ(value("linear", ""), "no row");
     EXPECT_EQ(
         find_row({.arrays = {{"md0"}}, .unread_arrays = Error{Errc::denied}}, "hardware_array")

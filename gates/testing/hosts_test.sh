@@ -33,6 +33,16 @@ on_a_disk() {
   ln -s "$backing/image" image
 }
 
+# imitate FOLDER LOOP_DEVICE: FOLDER replaces the device's folder in sysfs, and starts as links to its entries
+imitate() {
+  [[ -d sys ]] || { mkdir sys && mount -t sysfs none sys; }
+  local real=$work/sys/devices/virtual/block/${2##*/}
+  mkdir "$1" && ln -s "$real"/* "$1"
+  rm "$1"/{queue,slaves,loop} && mkdir "$1"/{queue,slaves} && ln -s "$real"/queue/* "$1/queue"
+  mount --bind "$1" "/sys/devices/virtual/block/${2##*/}"
+}
+replace() { rm -f "$1" && echo "$2" >"$1"; }
+
 # expect STATUS PATTERN COMMAND...
 expect() {
   local status=0 output
@@ -363,6 +373,59 @@ END
     mv promtact root
     unset TSAN_OPTIONS # they name a file outside the root
     expect 0 'inside' chroot root /promtact chaos -yes-really -- echo inside
+    ;;
+  CachedVolume) # as under dm-writecache, a disk without a cache takes the writes
+    disk ext4 rw
+    truncate -s 1M other.img && mkfs.ext4 -q other.img 2>/dev/null
+    for name in ssd origin; do
+      cp other.img $name.img && mkdir $name.mount && mount -o loop,ro $name.img $name.mount
+      imitate $name "$(findmnt -no SOURCE $name.mount)"
+    done
+    imitate volume "$(findmnt -no SOURCE disk)"
+    rm volume/mq && touch volume/slaves/"$(findmnt -no SOURCE ssd.mount | cut -c6-)"
+    touch volume/slaves/"$(findmnt -no SOURCE origin.mount | cut -c6-)"
+    replace origin/queue/write_cache 'write back'
+    replace ssd/queue/write_cache 'write through' && ln -sf "$(readlink volume/stat)" ssd/stat
+    expect 0 'PASS +durable_write_file.*flushes +reach loop' "${durable[@]}" --directory disk
+    ;;
+  BatteryBackedCache)
+    hash xfs_io || skip xfs_io
+    disk ext4 rw
+    loop=$(findmnt -no SOURCE disk)
+    ip link set lo up
+    export PROMTACT_TOKEN=0123456789abcdef0123456789abcdef
+    promtact gates listen --address 127.0.0.1 >listener &
+    listener=$!
+    trap 'kill $listener; wait; cd /; umount -l "$work"; rmdir "$work"' EXIT
+    until [[ -s listener ]]; do kill -0 $! && sleep 0.05 || exit 1; done
+    exec 9<"$loop" # keeps the loop device while it is unmounted
+    imitate controller "$loop"
+    replace controller/cache_type 'write back'
+    # The filesystem stops under the writer, and loses what was not synced.
+    cut_power() {
+      : >writer
+      promtact gates plug-pull write --directory disk --peer 127.0.0.1 2>>writer &
+      until grep -q 'cut the power now' writer; do kill -0 $! && sleep 0.05 || exit 1; done
+      xfs_io -x -c shutdown disk
+      wait $! || true
+      umount disk && mount "$loop" disk
+      expect 0 'PASS +plug_pull' promtact gates plug-pull verify --directory disk --peer 127.0.0.1
+    }
+    cut_power
+    replace controller/queue/write_cache 'write through'
+    expect 1 'flushes +DO NOT reach' "${durable[@]}" --directory disk
+    cut_power
+    expect 0 'flushes +not counted, but a plug-pull' bash -c '"$@" || true' - "${durable[@]}" --directory disk
+    ;;
+  LostCarrier)
+    mount -t sysfs none /sys
+    ip link add near type veth peer name far && ip link set far up && ip link set near up
+    ip route add default dev near
+    health() { promtact gates run host_health --duration 1s --json || true; }
+    expect 1 '^0$' grep -c link_carrier <(health 2>/dev/null)
+    while ip link set far down && ip link set far up; do sleep 0.2; done 2>/dev/null &
+    expect 0 '"link_carrier",[^}]*on near[^}]*"warning"' health
+    ip link del near && wait
     ;;
   ChangingAddresses)
     expect 0 'nothing leaked' promtact gates run netns_lifecycle &

@@ -15,7 +15,7 @@ declare -A suites=([5.10]=bullseye [6.1]=bookworm [6.12]=trixie)
 architecture=$1 guest=$1-$2 kernel_suite=${suites[$2]}
 packages=('?essential' mawk mount systemd-sysv udev dbus libpam-systemd sudo kmod procps iproute2 netbase
   python3 redis-server e2fsprogs xfsprogs btrfs-progs dmsetup fuse3 strace busybox-static
-  apparmor podman crun netavark iptables mdadm lvm2 cryptsetup-bin)
+  apparmor podman crun netavark iptables mdadm lvm2 cryptsetup-bin smartmontools)
 work=$(mktemp -d "$PWD/unfinished.XXXXXX")
 trap 'rm -rf "$work"' EXIT
 

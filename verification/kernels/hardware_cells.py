@@ -53,7 +53,8 @@ def mapped(name: str, table: str) -> AbstractContextManager[None]:
 
 def array(flags: str, *serials: str) -> AbstractContextManager[None]:
     members = " ".join(map(drive, serials))
-    return changed(f"sudo mdadm -CR /dev/md0 -e 1.2 -b none {flags} {members}",
+    bitmap = "" if flags.startswith("-l0") else "-b none"
+    return changed(f"sudo mdadm -CR /dev/md0 -e 1.2 {bitmap} {flags} {members}",
                    f"sudo udevadm settle && sudo mdadm -S /dev/md0 && sudo wipefs -aq {members}")
 
 
@@ -95,9 +96,12 @@ def healthy(device: str, flushes: str, *passing: str, which: str = STORAGE) -> s
     return "pass"
 
 
-def only_fault(name: str, severity: str, device: str, sudo: str = "sudo") -> str:
+def only_fault(name: str, severity: str, device: str, sudo: str = "sudo", also: str = "") -> str:
+    """`also` names a row that the same fault may make a warning."""
     result = gates("hardware_health", int(severity == "fail"), sudo=sudo)
-    expect(faults(result) == {f"hardware_{name}": severity}, f"it found {faults(result)}")
+    found = {row: grade for row, grade in faults(result).items()
+             if (row, grade) != (f"hardware_{also}", "warning")}
+    expect(found == {f"hardware_{name}": severity}, f"it found {found}")
     row = rows(result)[f"hardware_{name}"]
     expect(device in row["value"] and row["remedy"], f"no device or advice in {row}")
     expect((result["verdict"]["answer"] == "no") == (severity == "fail"), "the wrong verdict")
@@ -177,16 +181,76 @@ def btrfs() -> str:
         return "pass; " + only_fault("array", "warning", "is degraded")
 
 
+def offline(device: str) -> AbstractContextManager[None]:
+    return written(f"/sys/block/{device[5:]}/device/state", "offline")
+
+
+def btrfs_dead_disk() -> str:
+    """A mounted btrfs mirror whose disk stops answering"""
+    one, other = drive("left"), drive("right")
+    shell(f"sudo mkfs.btrfs -qfK -d raid1 -m raid1 {one} {other} && sudo udevadm settle")
+    with changed(f"sudo mount -o device={other} {one} /mnt",
+                 f"sudo umount /mnt; sudo wipefs -aq {one} {other}"), offline(other):
+        shell("sudo dd if=/dev/zero of=/mnt/file bs=64k count=4 conv=fsync && sudo sync -f /mnt")
+        return only_fault("array", "warning", "has missed writes", also="filesystem")
+
+
+def broken_arrays() -> str:
+    """RAID 0 that has lost a disk, and RAID 5 that has lost two"""
+    for level, lost in ((0, ["third"]), (5, ["right", "third"])):
+        with array(f"-l{level} -n3 --assume-clean", "left", "right", "third"), mounted("/dev/md0"):
+            shell("sync -f /mnt")
+            for serial in lost:  # md keeps the last disk that it needs, and says so
+                run(f"sudo mdadm /dev/md0 -f {drive(serial)}", (0, 1, 2))
+            only_fault("array", "fail", "md0 refuses writes", also="filesystem")
+    return "fail"
+
+
+def old_mirror() -> str:
+    """The device mapper's `mirror` target, and then with a dead leg"""
+    one, other = drive("left"), drive("right")
+    with mapped("legs", f"0 2097152 mirror core 2 1024 nosync 2 {one} 0 {other} 0"):
+        healthy("/dev/mapper/legs", "reach sd", "array")
+        with remounted("/dev/mapper/legs"), offline(other):
+            shell("dd if=/dev/zero of=/mnt/file bs=4k count=4 conv=fsync")
+            return "pass; " + only_fault("array", "warning", "legs is degraded")
+
+
+def write_cache() -> str:
+    """dm-writecache on an SSD without a cache, and then with that SSD dead"""
+    ssd, disk = drive("megasas"), drive("left")
+    shell(f"sudo modprobe dm_writecache && sudo dd if=/dev/zero of={ssd} bs=4k count=1 conv=fsync")
+    with mapped("ssd", f"0 524288 linear {ssd} 0"), \
+            mapped("cached", f"0 4194304 writecache s {disk} /dev/mapper/ssd 4096 0"):
+        healthy("/dev/mapper/cached", "reach sd")
+        with remounted("/dev/mapper/cached"):
+            write = "dd if=/dev/zero of=/mnt/file bs=4k count=4 oflag=direct conv=notrunc,fsync"
+            shell(write)
+            with offline(ssd):
+                shell(write, exits=1)
+                # The target notices when it next commits its metadata.
+                shell("sleep 3; sudo dmsetup status cached", "writecache [^0]")
+                return "pass; " + only_fault("array", "fail", "cached refuses", also="filesystem")
+
+
+def smartctl() -> str:
+    """SATA through smartctl, as root and as a user"""
+    with mounted(drive("sata")):
+        for sudo, result in (("sudo", "pass"), ("", "not run")):
+            row = rows(gates("hardware_health", 0, sudo=sudo))["hardware_drive"]
+            expect(row["result"] == result, str(row))
+    return "pass; not run"
+
+
 def lvm_raid() -> str:
     """A mirror of LVM that has lost a disk"""
     one, other = drive("left"), drive("right")
-    state = f"/sys/block/{other[5:]}/device/state"
     create = (f"sudo wipefs -aq {one} {other} && sudo modprobe -a dm_raid raid1 && "
               f"sudo vgcreate pair {one} {other} && "
               "sudo lvcreate -y --type raid1 -m1 --nosync --monitor n -L 700M -n data pair")
     remove = (f"sudo vgremove -f pair; sudo wipefs -aq {one} {other}; "
               "sudo sh -c 'kill $(cat /run/dmeventd.pid)'")  # LVM starts it for any array
-    with changed(create, remove), mounted("/dev/pair/data"), written(state, "offline"):
+    with changed(create, remove), mounted("/dev/pair/data"), offline(other):
         shell("dd if=/dev/zero of=/mnt/file bs=4k count=4 conv=fsync")
         return only_fault("array", "warning", "pair-data is degraded")
 
@@ -335,20 +399,59 @@ def pool_is_spared() -> str:
     return "takes half at most; one snapshot"
 
 
-def links() -> str:
-    """Links of 10 Gb/s, 100 Mb/s, and half duplex"""
+def adapters() -> list[str]:
     names = {(folder / "address").read_text().strip(): folder.name
-             for folder in Path("/sys/class/net").iterdir()}
+             for folder in Path("/sys/class/net").iterdir() if folder.is_dir()}
+    return [names[mac] for mac in ADAPTERS]
+
+
+def routed(name: str) -> AbstractContextManager[None]:
+    return changed(f"sudo ip link set {name} up && sudo ip route add default dev {name}",
+                   f"sudo ip link set {name} down")
+
+
+def sound_link() -> None:
+    row = rows(gates("hardware_health", 0))["hardware_link"]
+    expect(row["result"] == "pass", str(row))
+
+
+def links() -> str:
+    """Links of 10 Gb/s, 32 Gb/s that reports half duplex, 100 Mb/s, and 1 Gb/s at half duplex"""
     with mounted(drive("left")):
-        for number, name in enumerate(names[mac] for mac in ADAPTERS):
-            with changed(f"sudo ip link set {name} up && sudo ip route add default dev {name}",
-                         f"sudo ip link set {name} down"):
-                if number > 0:
-                    only_fault("link", "warning", name)
+        for number, name in enumerate(adapters()):
+            with routed(name):
+                if number < 2:
+                    sound_link()
                 else:
-                    fast = rows(gates("hardware_health", 0))["hardware_link"]
-                    expect(fast["result"] == "pass", str(fast))
-    return "pass; warning; warning"
+                    only_fault("link", "warning", name)
+    return "pass; pass; warning; warning"
+
+
+def bond() -> str:
+    """A bond, and then with a dead link"""
+    one, other = adapters()[:2]
+    create = ("sudo modprobe bonding max_bonds=0 && "
+              "sudo ip link add both type bond mode active-backup miimon 100 && "
+              f"sudo ip link set {one} master both && sudo ip link set {other} master both")
+    with mounted(drive("left")), \
+            changed(create, "sudo ip link del both && sudo rmmod bonding"), routed("both"):
+        shell("sleep 1")
+        sound_link()
+        shell(f"sudo ip link set {other} down")
+        return "pass; " + only_fault("link", "warning", f"{other} is down")
+
+
+def carrier() -> str:
+    """A link that loses its carrier during the run"""
+    flap = "while sleep 1; do sudo ip link set far down; sudo ip link set far up; done"
+    with mounted(drive("left")), \
+            changed("sudo ip link add near type veth peer name far && sudo ip link set far up",
+                    "sudo ip link del near"), routed("near"):
+        with subprocess.Popen(["sh", "-c", f"{flap} & read stop; kill $!; wait"],
+                              stdin=subprocess.PIPE):
+            row = rows(gates("host_health", 0, flags="--duration 3s"))["link_carrier"]
+    expect(row["result"] == "warning" and "near" in row["value"], str(row))
+    return "warning"
 
 
 def memory_error() -> str:
@@ -393,6 +496,7 @@ def renamed() -> str:
 # A retired page stays until the reboot, so only the cells that ignore warnings follow it.
 TABLE: list[Callable[[], str]] = [
     nvme_4k, multipath, large_sectors, without_cache, dm_crypt, dm_multipath, arrays, lvm_on_luks,
-    thin, btrfs, uncounted, hidden_cache, failing_drives, external_journal, hot_drive, degraded,
-    lvm_raid, resyncing, busy_multipath, filesystem_error, small_pools, pool_is_spared, links,
+    thin, write_cache, smartctl, btrfs, btrfs_dead_disk, uncounted, hidden_cache, failing_drives,
+    external_journal, hot_drive, degraded, broken_arrays, lvm_raid, old_mirror, resyncing,
+    busy_multipath, filesystem_error, small_pools, pool_is_spared, links, bond, carrier,
     memory_error, renamed]

@@ -21,8 +21,9 @@ DRIVES = {
 }
 # These hubs lead nowhere.
 ADAPTERS = {"02:00:00:00:00:01": "speed=10000,duplex=full",
-            "02:00:00:00:00:02": "speed=100,duplex=full",
-            "02:00:00:00:00:03": "speed=1000,duplex=half"}
+            "02:00:00:00:00:02": "speed=32000,duplex=half",
+            "02:00:00:00:00:03": "speed=100,duplex=full",
+            "02:00:00:00:00:04": "speed=1000,duplex=half"}
 
 
 def drive(image: Path, name: str, device: str) -> str:
