@@ -78,8 +78,8 @@ help:
 	@$(call list_verbs,Makefile,9)
 	@printf '%s\n' '' 'Variables of `make gates`:' \
 	  '  DIRECTORY=/data SNAPSHOT_DIRECTORY=/bulk HOST_ONLY=1 FOR=consul DURATION=10m MAX_P99=10ms' \
-	  '  SNAPSHOT_SIZE=64MiB BULK_IO=force PEER=host:port TOKEN=t CLASS=full GATE=id HOST=name OUT=folder' \
-	  '  WAIVE="check check"' \
+	  '  SNAPSHOT_SIZE=64MiB BULK_IO=force PEER=host:port CLASS=full GATE=id HOST=name OUT=folder' \
+	  '  WAIVE="check check"' 'PEER needs the token of its listener in the environment, as PROMTACT_TOKEN.' \
 	  '' '`make help-all` also lists the verbs for working on Promtact.'
 
 help-all: help

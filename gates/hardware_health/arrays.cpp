@@ -49,8 +49,7 @@ std::optional<Array> parse_mapped_array(const MappedTarget& target) {
         if (regions.substr(0, slash) != regions.substr(slash + 1)) array.action = "resync";
         array.broken = !survives("raid1", legs, array.missing);
     } else {
-        // A cache is listed only once it has failed. The status of writecache begins with an error
-        // flag.
+        // A cache is listed only once it has failed. writecache's status begins with an error flag.
         array.broken = (target.type == "writecache" && word(0) != "0") ||
                        (target.type == "cache" && word(0) == "Fail");
         if (!array.broken) return std::nullopt;

@@ -263,6 +263,20 @@ void check_latency(
     }
 }
 
+// A plug-pull test answers for the withheld flushes, but not for --max-p99.
+void leave_to_power_cut(
+    const DiskMeasurement& disk, std::chrono::nanoseconds max_p99, const Profile& profile,
+    GateReport& report) {
+    GateReport speed{.verdict = Verdict::pass};
+    check_latency(disk, max_p99, profile, speed);
+    if (speed.verdict != Verdict::pass) {
+        report.reason += "; also, " + speed.reason;
+        return;
+    }
+    report.parameters.push_back({unseen_flushes_parameter, true});
+    report.parameters.push_back({withheld_flushes_parameter, true});
+}
+
 stalls::Rows traced_rows(const DiskMeasurement& disk, std::uint64_t limit_ns) {
     const auto keeps_up = [&](const PatternLatency& pattern) {
         return pattern.cpu_wait && pattern.cpu_wait->p99_without_ns < limit_ns;
@@ -341,13 +355,11 @@ run_durable_writes(const GateContext& context, DurableTarget target, WriteMode m
                         " reads back differently from what was reported durable";
         report.remedy = "check the kernel log and the health of the device";
         report.parameters.push_back({damaged_block_parameter, std::uint64_t{*difference}});
-    } else if (hidden) {
-        report.parameters.push_back({unseen_flushes_parameter, true});
-        report.parameters.push_back({withheld_flushes_parameter, true});
     }
+    const bool answerable = hidden && !difference;
     WriteTally overwrites = tally.writes;
     // The speed of a disk that loses data, or of a scratch loop device, is of no use.
-    const bool may_qualify = report.verdict != Verdict::fail || (hidden && !difference);
+    const bool may_qualify = report.verdict != Verdict::fail || answerable;
     if (context.options().duration.count() > 0 && !context.sabotaged() && may_qualify &&
         target.kind != "loop device") {
         // The writes so far had rests between them, so only a stall among them counts.
@@ -359,8 +371,9 @@ run_durable_writes(const GateContext& context, DurableTarget target, WriteMode m
     if (trace) trace->record(report, traced_rows(disk, context.options().profile.sync_p99_ns));
     report.summary = difference ? "" : speed_summary(disk) + ", flushes " + report.summary;
     // The control must fail for its missing flushes, not for its speed.
-    if (!context.sabotaged())
-        check_latency(disk, target.max_p99, context.options().profile, report);
+    if (context.sabotaged()) return report;
+    check_latency(disk, target.max_p99, context.options().profile, report);
+    if (answerable) leave_to_power_cut(disk, target.max_p99, context.options().profile, report);
     return report;
 }
 

@@ -390,13 +390,13 @@ END
     ;;
   BatteryBackedCache)
     hash xfs_io || skip xfs_io
-    disk ext4 rw
+    on_a_disk; disk ext4 rw
     loop=$(findmnt -no SOURCE disk)
     ip link set lo up
     export PROMTACT_TOKEN=0123456789abcdef0123456789abcdef
     promtact gates listen --address 127.0.0.1 >listener &
     listener=$!
-    trap 'kill $listener; wait; cd /; umount -l "$work"; rmdir "$work"' EXIT
+    trap 'kill $listener; wait; cd /; umount -l "$work"; rmdir "$work"; rm -r "$backing"' EXIT
     until [[ -s listener ]]; do kill -0 $! && sleep 0.05 || exit 1; done
     exec 9<"$loop" # keeps the loop device while it is unmounted
     imitate controller "$loop"
@@ -415,7 +415,19 @@ END
     replace controller/queue/write_cache 'write through'
     expect 1 'flushes +DO NOT reach' "${durable[@]}" --directory disk
     cut_power
-    expect 0 'flushes +not counted, but a plug-pull' bash -c '"$@" || true' - "${durable[@]}" --directory disk
+    expect 0 'PASS +durable_write_file[^'$'\n'']*flushes not sent, but a plug-pull' "${durable[@]}" --directory disk
+    expect 1 'FAIL +durable_write_file.*exceeds --max-p99' "${durable[@]}" --directory disk --max-p99 1ns
+    ;;
+  UnreadDrive) # sysfs shows the loop device under the name of a SATA drive
+    disk ext4 rw
+    imitate sdzz "$(findmnt -no SOURCE disk)"
+    mkdir names numbers && ln -s "$work/sdzz" names && ln -s "$work/sdzz" "numbers/$(<sdzz/dev)"
+    mount --bind names /sys/block && mount --bind names /sys/class/block && mount --bind numbers /sys/dev/block
+    health=("${nobody[@]}" promtact gates run hardware_health --directory disk --out disk/out)
+    expect 0 'This host is [^'$'\n'']*; the health of sdzz was not read: [a-z, ]*run the gates as root[a-z, ]*$' \
+      "${health[@]}"
+    rm -f sdzz/device && mkdir sdzz/device && echo QEMU >sdzz/device/vendor
+    expect 1 '^0$' grep -c 'was not read' <("${health[@]}" 2>&1)
     ;;
   LostCarrier)
     mount -t sysfs none /sys

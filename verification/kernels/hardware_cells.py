@@ -239,7 +239,9 @@ def smartctl() -> str:
         for sudo, result in (("sudo", "pass"), ("", "not run")):
             row = rows(gates("hardware_health", 0, sudo=sudo))["hardware_drive"]
             expect(row["result"] == result, str(row))
-    return "pass; not run"
+        shell(f"promtact gates run hardware_health {PROFILE} --out out | tail -n 1",
+              f"^This host is .*the health of {drive('sata')[5:]} was not read: .*as root")
+    return "pass; named as unread"
 
 
 def lvm_raid() -> str:
@@ -454,6 +456,29 @@ def carrier() -> str:
     return "warning"
 
 
+def altering_path() -> str:
+    """A path that changes a byte of large packets without breaking their checksums"""
+    far = "sudo ip netns exec far"
+    create = ("sudo ip netns add far && sudo ip link add near type veth peer name far netns far && "
+              "sudo ip address add 192.0.2.1/24 dev near && sudo ip link set near up && "
+              f"{far} sh -c 'ip address add 192.0.2.2/24 dev far && ip link set far up' && "
+              # A veth verifies no checksum. The filter takes packets whose length has bit 10 set.
+              "sudo tc qdisc add dev near clsact && sudo tc filter add dev near egress protocol ip "
+              "u32 match u16 0x400 0x400 at 2 action pedit munge offset 1000 u8 set 0x5a")
+    listen = f"{far} runuser -u user -- promtact gates listen --address 192.0.2.2 --lifetime 40s"
+    with changed(create, "sudo ip link del near; sudo ip netns del far; sudo umount /run/netns"), \
+            subprocess.Popen(listen.split(), stdout=subprocess.PIPE, text=True) as listener:
+        assert listener.stdout
+        listener.stdout.readline()
+        token = listener.stdout.readline().split()[1]
+        result = report(f"PROMTACT_TOKEN={token} promtact gates --network-only --peer 192.0.2.2 "
+                        "--election-timeout 60s --out out", 1)
+        listener.communicate()
+    row = rows(result)["peer_integrity"]
+    expect((row["result"], row["value"]) == ("fail", "TCP to the peer, UDP to the peer"), str(row))
+    return "fail"
+
+
 def memory_error() -> str:
     """A retired page of memory"""
     shell("echo 0x7000000 | sudo tee /sys/devices/system/memory/soft_offline_page")
@@ -499,4 +524,4 @@ TABLE: list[Callable[[], str]] = [
     thin, write_cache, smartctl, btrfs, btrfs_dead_disk, uncounted, hidden_cache, failing_drives,
     external_journal, hot_drive, degraded, broken_arrays, lvm_raid, old_mirror, resyncing,
     busy_multipath, filesystem_error, small_pools, pool_is_spared, links, bond, carrier,
-    memory_error, renamed]
+    altering_path, memory_error, renamed]

@@ -20,8 +20,9 @@ def gates(promtact: str, which: str, obstacles: Obstacles, directory: str = ".")
     probe = report(f"{promtact} probe --directory {directory}", int("uring_probe" in obstacles))
     foreseen = {fact["name"]: fact["reason"].split(",")[0] or "pass"
                 for fact in probe["facts"] if fact["section"] == "gates"}
+    # --host-only exits by the verdict, which 1 s cannot decide. Named gates exit by their results.
     result = report(f"{promtact} gates run {which} --directory {directory} --out {directory}/out",
-                    0, 77)
+                    77 if which == HOST or obstacles else 0)
     expect(result["gates"], "no gate ran")
     for gate in result["gates"]:
         verdict, names = obstacles.get(gate["id"], ("pass", ""))

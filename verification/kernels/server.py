@@ -9,7 +9,7 @@ DRIVES = {
     "nvme4k": "nvme,logical_block_size=4096,physical_block_size=4096",
     "cacheoff": "nvme,write-cache=off",
     **{f"warning{bit}": f"nvme,smart_critical_warning={bit}" for bit in (1, 2, 4, 8, 16)},
-    "sata": "ide-hd,bus=ide.0",
+    "sata": "ide-hd,bus=ide.0,model=SSD",  # QEMU's own model would mark it as virtual
     "satathrough": "ide-hd,bus=ide.1,write-cache=off",
     "megasas": "scsi-hd,bus=raid.0,write-cache=off,physical_block_size=4096",
     "sector32k": "scsi-hd,bus=san.0,physical_block_size=32768",

@@ -38,10 +38,14 @@ void answer_unseen_flushes(GateRecord& writes, const GateRecord& cut) {
         return;
     writes.verdict = Verdict::pass;
     writes.reason.clear();
-    for (Parameter& parameter : writes.parameters) {
-        if (parameter.name == "flushes")
-            parameter.value = std::string("not counted, but a plug-pull test lost nothing");
-    }
+    writes.remedy.clear();
+    const std::string before = parameter_of(writes, "flushes");
+    const std::string after =
+        std::string(withheld ? "not sent" : "not counted") + ", but a plug-pull test lost nothing";
+    if (writes.summary.ends_with(before))
+        writes.summary.replace(writes.summary.size() - before.size(), before.size(), after);
+    for (Parameter& parameter : writes.parameters)
+        if (parameter.name == "flushes") parameter.value = after;
 }
 
 } // namespace promtact::gates

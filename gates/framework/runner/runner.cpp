@@ -25,6 +25,7 @@
 #include "framework/host/host_text_internal.hpp"
 #include "framework/record/roles_internal.hpp"
 #include "framework/record/snapshot_check_internal.hpp"
+#include "framework/record/unseen_flushes_internal.hpp"
 
 namespace promtact::gates {
 namespace {
@@ -82,6 +83,21 @@ Result<WorkPlace> open_work_place(const fs::path& named, CampaignWriter& writer)
     return place;
 }
 
+std::optional<GateRecord> record_in(const PastRun* run, GateRole::Kind kind) {
+    if (run == nullptr) return std::nullopt;
+    const auto files = read_campaign_files(run->campaign);
+    const auto campaign = files ? parse_campaign(run->campaign, *files) : files.error();
+    if (!campaign) return std::nullopt;
+    const auto found = std::ranges::find(campaign->records, gate_for(kind), &GateRecord::id);
+    return found == campaign->records.end() ? std::nullopt : std::optional(*found);
+}
+
+std::vector<PastRun> stored_runs(const RunnerConfig& config, const Place& place) {
+    std::vector<fs::path> folders = config.results;
+    add_result_folder(folders, config.hosts);
+    return local_runs(folders, place);
+}
+
 // One campaign under way.
 class Run {
   public:
@@ -120,6 +136,7 @@ class Run {
             const auto ns = static_cast<std::uint64_t>(options_.duration.count());
             record.parameters.push_back({std::string(duration_parameter), ns});
         }
+        answer_withheld_flushes(record);
         PROMTACT_TRY(writer_.add(record));
         verdicts_.push_back({.id = record.id, .verdict = record.verdict});
         ++done_;
@@ -157,6 +174,17 @@ class Run {
     // Of the campaign's time.
     [[nodiscard]] std::chrono::nanoseconds left() const {
         return config_.limit - (clock_.now() - begun_);
+    }
+
+    // This comes before the result is shown, so that a protected cache never appears as a failure.
+    void answer_withheld_flushes(GateRecord& record) const {
+        if (role_of(record.id).kind != GateRole::Kind::latency ||
+            parameter_of(record, withheld_flushes_parameter).empty())
+            return;
+        const Place place = local_place(place_.path);
+        const std::vector<PastRun> runs = stored_runs(config_, place);
+        if (const auto cut = record_in(choose_power_cut(runs, place), GateRole::Kind::power_cut))
+            answer_unseen_flushes(record, *cut);
     }
 
     static void end(GateRecord& record, Verdict verdict, std::string reason) {
@@ -379,21 +407,10 @@ Result<void> resume(
     return {};
 }
 
-std::optional<GateRecord> record_in(const PastRun* run, GateRole::Kind kind) {
-    if (run == nullptr) return std::nullopt;
-    const auto files = read_campaign_files(run->campaign);
-    const auto campaign = files ? parse_campaign(run->campaign, *files) : files.error();
-    if (!campaign) return std::nullopt;
-    const auto found = std::ranges::find(campaign->records, gate_for(kind), &GateRecord::id);
-    return found == campaign->records.end() ? std::nullopt : std::optional(*found);
-}
-
 // Judges the run, stores that, and sets the verdict to report. The earlier runs are read last, so
 // that one which ended meanwhile comes before this one.
 Result<void> conclude(const RunnerConfig& config, CampaignWriter& writer, RunOutcome& outcome) {
-    std::vector<fs::path> folders = config.results;
-    add_result_folder(folders, config.hosts);
-    std::vector<PastRun> runs = local_runs(folders, outcome.place);
+    std::vector<PastRun> runs = stored_runs(config, outcome.place);
     std::erase_if(runs, [&](const PastRun& run) {
         std::error_code absent;
         return fs::equivalent(run.campaign, config.continued, absent);
