@@ -83,12 +83,20 @@ class Writer {
             return Error{Errc::short_write, 0, std::string("write ") + blocks_name};
         if (done < 0 || ::fdatasync(blocks_.get()) != 0) {
             const int code = errno;
-            disk_failed_ = code != ENOSPC && code != EDQUOT;
-            return Error::from_errno(code, std::string("write and sync ") + blocks_name);
+            return disk_error(
+                Error::from_errno(code, std::string("write and sync ") + blocks_name));
         }
         // Before the report, so that without a cut the canary is never behind the ledger.
-        PROMTACT_TRY(write_canary(canary_.get(), run_, written_ + 1));
+        if (Result<void> noted = write_canary(canary_.get(), run_, written_ + 1); !noted)
+            return disk_error(std::move(noted).error());
         return session_.send(peer::Kind::ledger_append, {++written_});
+    }
+
+    // Either file can be the first to meet a disk that has lost its power.
+    Error disk_error(Error error) {
+        const int code = error.sys_errno;
+        disk_failed_ = code != 0 && code != ENOSPC && code != EDQUOT;
+        return error;
     }
 
     Result<void> take_receipts() {

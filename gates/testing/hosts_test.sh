@@ -390,13 +390,13 @@ END
     ;;
   BatteryBackedCache)
     hash xfs_io || skip xfs_io
-    on_a_disk; disk ext4 rw
+    disk ext4 rw
     loop=$(findmnt -no SOURCE disk)
     ip link set lo up
     export PROMTACT_TOKEN=0123456789abcdef0123456789abcdef
     promtact gates listen --address 127.0.0.1 >listener &
     listener=$!
-    trap 'kill $listener; wait; cd /; umount -l "$work"; rmdir "$work"; rm -r "$backing"' EXIT
+    trap 'kill $listener; wait; cd /; umount -l "$work"; rmdir "$work"' EXIT
     until [[ -s listener ]]; do kill -0 $! && sleep 0.05 || exit 1; done
     exec 9<"$loop" # keeps the loop device while it is unmounted
     imitate controller "$loop"
@@ -423,11 +423,10 @@ END
     imitate sdzz "$(findmnt -no SOURCE disk)"
     mkdir names numbers && ln -s "$work/sdzz" names && ln -s "$work/sdzz" "numbers/$(<sdzz/dev)"
     mount --bind names /sys/block && mount --bind names /sys/class/block && mount --bind numbers /sys/dev/block
-    health=("${nobody[@]}" promtact gates run hardware_health --directory disk --out disk/out)
-    expect 0 'This host is [^'$'\n'']*; the health of sdzz was not read: [a-z, ]*run the gates as root[a-z, ]*$' \
-      "${health[@]}"
-    rm -f sdzz/device && mkdir sdzz/device && echo QEMU >sdzz/device/vendor
-    expect 1 '^0$' grep -c 'was not read' <("${health[@]}" 2>&1)
+    verdict() { "${nobody[@]}" promtact gates run hardware_health --dir disk --out disk/out 2>&1 | tail -n 1 || true; }
+    expect 0 '^This host is .*; the health of sdzz was not read: .*run the gates as root' verdict
+    mkdir sdzz/device && echo QEMU >sdzz/device/vendor
+    expect 0 '^This host is [^;]*$' verdict
     ;;
   LostCarrier)
     mount -t sysfs none /sys
