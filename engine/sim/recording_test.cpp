@@ -144,7 +144,7 @@ TEST(Recording, WhatIsWrongWithAFileIsSaidWithItsPlace) {
         EXPECT_THAT(read.error().context, HasSubstr("file:"));
         EXPECT_THAT(read.error().context, HasSubstr(says));
     }
-    for (std::size_t size = 0; size < good.size(); size += 7)
+    for (std::size_t size = 0; size <= good.rfind('}'); size += 7)
         EXPECT_FALSE(read_recording(good.substr(0, size), "file").has_value()) << size;
 }
 

@@ -406,7 +406,7 @@ TEST_F(Coverage, ABoundThatCannotBeDecidedIsVacuous) {
              {R"(, "restartEvery": 30)", "restartEvery"}}) {
         for (const Captured& run :
              {command(run_simulate, never, three + more),
-              command(run_sweep, never, three + more, {"--seeds", "3"})}) {
+              command(run_sweep, never, three + more, {"--strategy", "random", "--seeds", "3"})}) {
             EXPECT_EQ(run.exit, 1);
             EXPECT_THAT(run.output, HasSubstr("verdict   vacuous: property not checked"));
             EXPECT_THAT(run.output, HasSubstr(why));
@@ -420,6 +420,10 @@ TEST_F(Coverage, ABoundThatCannotBeDecidedIsVacuous) {
         EXPECT_THAT(waived.output, HasSubstr("unchecked live (optional)"));
     }
     EXPECT_EQ(run_with(never, three).verdict, Verdict::stuck);
+    EXPECT_THAT(
+        command(run_sweep, never, three + late_restart, {"--seeds", "3"}).output,
+        HasSubstr("verdict   stuck"))
+        << "a seed with added faults runs on to its deadline";
     EXPECT_EQ(run_with(actors({}, eventually(true)), three + late_restart).verdict, Verdict::pass);
     EXPECT_EQ(run_with(actors({}, {.answer_within = 9}), three).verdict, Verdict::vacuous)
         << "nobody asks";
@@ -432,8 +436,11 @@ TEST_F(Coverage, ASweepInWhichABoundCannotFailIsVacuous) {
     const auto hear = [](Actor& node) { node.holds = true; };
     const auto heard = [](const Actors& nodes) { return nodes[0]->holds; };
     const Protocol lossy = actors({say, hear}, {.eventually = {{"heard", heard}}, .within = 101});
+    const std::string fields = three + R"(, "dropPermille": 300)";
+    EXPECT_THAT(
+        command(run_sweep, lossy, fields, {"--seeds", "30"}).output, HasSubstr("verdict   stuck"));
     const Captured run =
-        command(run_sweep, lossy, three + R"(, "dropPermille": 300)", {"--seeds", "30"});
+        command(run_sweep, lossy, fields, {"--strategy", "random", "--seeds", "30"});
     EXPECT_THAT(run.output, HasSubstr("runs      pass"));
     EXPECT_THAT(run.output, HasSubstr("verdict   vacuous: property not checked: heard"));
 }
@@ -453,7 +460,10 @@ TEST_F(Coverage, ReportsCountEvaluations) {
         command(run_simulate, protocol, three, {"--json"}).output,
         HasSubstr("\"evaluations\": " + counted));
     EXPECT_THAT(
-        command(run_sweep, protocol, three, {"--seeds", "10", "--out", path("out.json")}).output,
+        command(
+            run_sweep, protocol, three,
+            {"--strategy", "random", "--seeds", "10", "--out", path("out.json")})
+            .output,
         HasSubstr("checked   inside: 2970 evaluations, decided in 10 of 10 runs"));
     const auto saved = load_sweep(path("out.json"));
     ASSERT_TRUE(saved);

@@ -193,7 +193,7 @@ class Operations(Verdicts):
                     "the same, event by event")
         case = json.loads(next(pathlib.Path("found").glob("*.json")).read_text())
         self.assertEqual([one["do"] for one in case["scenario"]["operations"]], ["compact"])
-        self.operated("return True", settings={"nemesis": 8})
+        self.operated("self.check(True, 'data survives'); return True", settings={"nemesis": 8})
         self.sweep(0)
         self.shell(f"promtact regress found {NODE}")
 

@@ -202,7 +202,7 @@ class Reports(Project):
         self.assertEqual(report["cases"][0]["evaluations"], 0)
         self.ring("for name in [*range(40), 'counts are small']: self.check(True, str(name))")
         self.expect(self.shell(f"promtact regress found {NODE}", 1), "too many names to tell")
-        self.ring("if count > 20: self.check(True, 'counts are small')")
+        self.ring("if count == 20: self.check(True, 'counts are small')")
         self.shell(f"promtact regress found {NODE}")
 
     def test_resume_notices_a_changed_module(self):
