@@ -223,14 +223,12 @@ def write_cache() -> str:
     with mapped("ssd", f"0 524288 linear {ssd} 0"), \
             mapped("cached", f"0 4194304 writecache s {disk} /dev/mapper/ssd 4096 0"):
         healthy("/dev/mapper/cached", "reach sd")
-        with remounted("/dev/mapper/cached"):
-            write = "dd if=/dev/zero of=/mnt/file bs=4k count=4 oflag=direct conv=notrunc,fsync"
-            shell(write)
-            with offline(ssd):
-                shell(write, exits=1)
-                # The target notices when it next commits its metadata.
-                shell("sleep 3; sudo dmsetup status cached", "writecache [^0]")
-                return "pass; " + only_fault("array", "fail", "cached refuses", also="filesystem")
+        with remounted("/dev/mapper/cached"), offline(ssd):
+            # The target notices only when it commits a block that it did not hold yet.
+            shell("sudo dd if=/dev/zero of=/dev/mapper/cached bs=4k seek=400000 count=1 "
+                  "oflag=direct", exits=1)
+            shell("sleep 3; sudo dmsetup status cached", "writecache [^0]")
+            return "pass; " + only_fault("array", "fail", "cached refuses", also="filesystem")
 
 
 def smartctl() -> str:
