@@ -303,7 +303,7 @@ bool Run::is_audit_due(bool failed) {
 }
 
 /// Shows what each new process has kept of its first incarnation, and starts no other. A runtime
-/// keeps nothing.
+/// loads the program again, so the audit in another process is enough for the little it can keep.
 std::optional<Failure> Run::audit_own_processes() {
     if (program_.options.fresh_processes || hello().runtime) return std::nullopt;
     for (Incarnation& holder : incarnations_) {

@@ -511,6 +511,19 @@ await sweep("s.json", "subject.mjs",
         self.assertEqual(first, second)
         self.assertEqual(first[1][:4], [1, 2, 1, False])
 
+    def test_a_module_that_only_exports_another_is_whole_at_each_start(self) -> None:
+        (self.project / "inner.cjs").write_text("exports.state = { n: 0 };")
+        (self.project / "outer.cjs").write_text("module.exports = require('./inner.cjs');")
+        first, second = self.twice("drawn = ++state.n", "import { state } from './outer.cjs';")
+        self.assertEqual([first, second], [[first[0], 1]] * 2)
+
+    def test_state_that_a_reused_worker_hides_cannot_make_a_run_pass(self) -> None:
+        program = self.subject("""
+        const hidden = Object.getPrototypeOf("".matchAll(/a/g));
+        this.now === 1 ? (hidden.value = 1) : this.check(hidden.value === 1, "kept")""")
+        for command in ("simulate", SWEEP + "3"):
+            self.assertIn("is not deterministic", self.promtact(1, command, program, RESTART))
+
     def test_what_was_queued_at_hello_does_not_reach_the_next_start(self) -> None:
         program = self.subject("this.send(9, String(require('fs').readFileSync('log')))", """
         process.nextTick(() => Promise.resolve().then(() => {

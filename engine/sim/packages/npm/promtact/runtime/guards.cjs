@@ -33,7 +33,7 @@ function refuse(reason, call) {
     host.abort(`${trace}${call ? `refused: ${call}\n` : ""}${place}: ${reason}`);
 }
 
-/** Loads a module without the warning that it is deprecated or experimental. */
+/** Loads something without the warning that it is deprecated or experimental. */
 function quietly(load) {
     const { emitWarning } = process;
     process.emitWarning = () => {};
@@ -109,4 +109,4 @@ function install(isSimulated) {
     });
 }
 
-module.exports = { FILE, SOCKET, refuse, binding, install };
+module.exports = { FILE, SOCKET, refuse, quietly, binding, install };

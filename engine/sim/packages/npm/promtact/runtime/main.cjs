@@ -14,6 +14,9 @@ const { Worker, isMainThread, workerData } = require("node:worker_threads");
 // Loaders, debuggers and coverage keep state of their own about modules.
 const { NODE_OPTIONS, NODE_V8_COVERAGE } = process.env;
 const hasTools = Boolean(process.execArgv.length || NODE_OPTIONS || NODE_V8_COVERAGE);
+// Reuse depends on the caches inside Node's loaders, which a later release may change.
+const NEWEST_REUSED = 26;
+const canReuse = !hasTools && parseInt(process.versions.node) <= NEWEST_REUSED;
 
 /**
  * `input` is what the previous worker has read from stdin and left over. `spoiled` counts the last
@@ -21,7 +24,7 @@ const hasTools = Boolean(process.execArgv.length || NODE_OPTIONS || NODE_V8_COVE
  */
 function supervise(input, spoiled) {
     // Preparing for reuse takes time too, so it is tried ever more seldom while it fails.
-    const reuses = !hasTools && (spoiled & (spoiled - 1)) === 0;
+    const reuses = canReuse && (spoiled & (spoiled - 1)) === 0;
     const worker = new Worker(__filename, {
         argv: process.argv.slice(2),
         execArgv: reuses ? ["--expose-internals"] : undefined,

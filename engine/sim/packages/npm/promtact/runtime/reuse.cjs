@@ -7,12 +7,15 @@
 // It can if the program has left no trace outside its own modules, which are then loaded again.
 // So every property of the globals and of Node's modules must be as it was, and the program must
 // have used nothing that keeps state elsewhere. Whatever is not listed here counts as such a use.
+// A property on an object that only a call returns, such as the prototype of a socket's handle, is
+// not seen. The simulator's audit finds an answer that depends on one.
 "use strict";
 const { readdirSync } = require("node:fs");
 const Module = require("node:module");
 const { inspect, types } = require("node:util");
 const { runInNewContext } = require("node:vm");
 const { MessagePort } = require("node:worker_threads");
+const { quietly } = require("./guards.cjs");
 
 const { apply, defineProperty, getOwnPropertyDescriptor, getPrototypeOf, isExtensible } = Reflect;
 const { ownKeys } = Reflect;
@@ -29,18 +32,19 @@ const GLOBALS = `AbortController AbortSignal Buffer DOMException Event EventTarg
     structuredClone`.split(/\s+/);
 /** The functions of those modules that keep state, such as net.setDefaultAutoSelectFamily(). */
 const STATEFUL = /^(set(?!Timeout|Interval|Immediate)[A-Z]|register|(_linkedB|b)inding|getBuiltin)/;
-/** Modules that were loaded again may never be freed. */
-const HEAP_BYTES_MAX = 256 << 20;
+/** Modules that were loaded again may never be freed, and a sweep has many processes. */
+const HEAP_BYTES_MAX = 64 << 20;
 
 const records = new Map(); // by object: what it was like
 const settings = []; // the values of accessors that cannot be watched
 const imported = []; // the entries of the caches of ES modules
+const required = new Map(); // the arguments of each distinct require()
+const { _load: load } = Module;
 let ownModules, descriptors;
 let isSpoiled = false;
 
 const isObject = (value) => Object(value) === value;
 const countDescriptors = () => readdirSync("/proc/self/fd").length;
-const sizeOf = (object) => (isMap(object) || isSet(object) ? object.size : 0);
 
 function spoiling(original) {
     return new Proxy(original, {
@@ -60,7 +64,8 @@ function watchAccess(owner) {
         const { value, set, configurable } = getOwnPropertyDescriptor(owner, key);
         if (set && configurable) defineProperty(owner, key, { set: spoiling(set) });
         if (set && !configurable) settings.push([owner, key, owner[key]]);
-        if (typeof value === "function" && STATEFUL.test(String(key))) owner[key] = spoiling(value);
+        if (typeof value !== "function" || !STATEFUL.test(String(key))) continue;
+        if (!defineProperty(owner, key, { value: spoiling(value) })) isSpoiled = true;
     }
     return values;
 }
@@ -89,16 +94,32 @@ function watchGlobals() {
 
 function watchImports(LoadCache) {
     const note = (name) => void (isSpoiled ||= !MODULES.includes(name.replace(/^node:/, "")));
-    const [{ set }, { _load: load }] = [LoadCache.prototype, Module];
+    const { set } = LoadCache.prototype;
     LoadCache.prototype.set = function (url, ...rest) {
         if (url.startsWith("node:")) note(url);
         else imported.push([this, url]);
         return set.call(this, url, ...rest);
     };
-    Module._load = function (name, ...rest) {
+    Module._load = function (name, parent, ...rest) {
         if (Module.isBuiltin(name)) note(name);
-        return load.call(this, name, ...rest);
+        else if (parent) required.set(`${parent.path}\0${name}`, [name, { path: parent.path }]);
+        return load.call(this, name, parent, ...rest);
     };
+    Module.builtinModules = Module.builtinModules.filter((one) => !one.startsWith("internal/"));
+}
+
+function forgetModules() {
+    for (const [cache, url] of imported.splice(0)) Map.prototype.delete.call(cache, url);
+    for (const file of Object.keys(Module._cache)) {
+        if (!ownModules.has(file)) delete Module._cache[file];
+    }
+    // require() has a private cache of resolved names. With it, a module that `import` has only
+    // parsed would count as a cycle, and stay empty. Only a call that misses removes an entry.
+    const { _resolveFilename } = Module;
+    Module._resolveFilename = () => __filename;
+    for (const values of required.values()) apply(load, Module, values);
+    required.clear();
+    Module._resolveFilename = _resolveFilename;
 }
 
 function record(roots) {
@@ -110,17 +131,19 @@ function record(roots) {
         const keys = ownKeys(object);
         const properties = keys.map((key) => getOwnPropertyDescriptor(object, key));
         const [prototype, extensible] = [getPrototypeOf(object), isExtensible(object)];
-        records.set(object, { keys, properties, prototype, extensible, size: sizeOf(object) });
+        const size = isMap(object) || isSet(object) ? object.size : undefined;
+        records.set(object, { keys, properties, prototype, extensible, size });
         pending.push(prototype, ...properties.map((one) => one.value));
     }
 }
 
 function isUnchanged({ keys, properties, prototype, extensible, size }, object) {
     if (getPrototypeOf(object) !== prototype || isExtensible(object) !== extensible) return false;
-    if (ownKeys(object).length !== keys.length || sizeOf(object) !== size) return false;
+    if (ownKeys(object).length !== keys.length) return false;
+    if (size !== undefined && object.size !== size) return false;
     for (let i = 0; i < keys.length; i++) {
-        const now = getOwnPropertyDescriptor(object, keys[i]);
         const then = properties[i];
+        const now = getOwnPropertyDescriptor(object, keys[i]);
         if (now === undefined || !is(now.value, then.value) || now.get !== then.get) return false;
         if (now.set !== then.set || now.writable !== then.writable) return false;
         if (now.enumerable !== then.enumerable || now.configurable !== then.configurable)
@@ -140,7 +163,7 @@ exports.watch = async (shared) => {
     const owners = [...modules, inspect, console];
     const hidden = [[], new Map(), new Set(), ""].map((one) => one[Symbol.iterator]());
     hidden.push(...[async () => {}, function* () {}, async function* () {}].map(getPrototypeOf));
-    const roots = [...new Set(owners)].flatMap(watchAccess);
+    const roots = quietly(() => [...new Set(owners)].flatMap(watchAccess));
     await new Promise((resolve) => process.nextTick(resolve)); // the new stdin ends in a tick
     roots.push(...watchGlobals(), ...watchAccess(globalThis), inspect.defaultOptions);
     watchImports(LoadCache);
@@ -156,9 +179,6 @@ exports.release = () => {
     isSpoiled ||= settings.some(([owner, key, value]) => !is(owner[key], value));
     if (isSpoiled || countDescriptors() !== descriptors) return false;
     if (process.memoryUsage().heapUsed > HEAP_BYTES_MAX) return false;
-    for (const [cache, url] of imported.splice(0)) Map.prototype.delete.call(cache, url);
-    for (const file of Object.keys(Module._cache)) {
-        if (!ownModules.has(file)) delete Module._cache[file];
-    }
+    forgetModules();
     return true;
 };
