@@ -101,8 +101,8 @@ class Smallest {
     }
     /// slow: so few runs fit the time that another failing seed may never come
     void search(const Start& first, bool slow, ShrinkReport& best) {
-        const Start simple = slow ? first : simplified(first);
-        auto other = slow ? small(first, last_slice()) : smallest_from(simple, first.scenario);
+        const Start simple = slow ? with_one_client(first) : simplified(first);
+        auto other = slow ? small(simple, last_slice()) : smallest_from(simple, first.scenario);
         if (!other) return;
         // Not from the best miniature, whose crowded faults are a poor start for this.
         other = smallest_of_seeds(first, simple, *std::move(other));
@@ -272,6 +272,17 @@ class Smallest {
             }
         }
         return start;
+    }
+    /// The simplification that gains most: requests that only set the stage for another client,
+    /// such as those that open its connections, cannot be removed one by one.
+    Start with_one_client(const Start& start) {
+        if (!start.scenario.workload || start.scenario.workload->clients == 1) return start;
+        Start one = start;
+        one.scenario.workload->clients = 1;
+        const std::optional<std::uint64_t> seed = failing_seed(one.scenario, one.failure);
+        if (!seed) return start;
+        one.failure.seed = *seed;
+        return one;
     }
     std::optional<std::uint64_t>
     failing_seed(const Scenario& scenario, const SweepFailure& failure) {
