@@ -34,7 +34,8 @@ void Driver::note_answer(std::uint32_t node, const history::Operation& sent, boo
     Follower& follower = followers_.at(node);
     const Clock::time_point now = Clock::now();
     if (!sent.completed()) {
-        if (!follower.refusing && !claims_.empty()) follower.refusing = now;
+        const bool refused = sent.outcome == history::Outcome::fail && !claims_.empty();
+        if (refused && !follower.refusing) follower.refusing = now;
         return;
     }
     follower.refusing.reset();

@@ -472,6 +472,10 @@ Result<void> Nemesis::heal(std::uint64_t now_ns) {
     return nodes_.cpu().status();
 }
 
+bool Nemesis::met_packet(std::size_t index) const {
+    return network_.met_packet(entries_.at(index).id);
+}
+
 std::vector<FaultReport> Nemesis::reports() const {
     std::vector<FaultReport> all;
     for (const Entry& entry : entries_) {

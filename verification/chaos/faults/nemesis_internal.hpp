@@ -43,6 +43,8 @@ class Nemesis {
     [[nodiscard]] std::map<std::size_t, FaultReport> network_faults() const;
     /// One for each fault of the plan, then one for each later occurrence and live fault.
     [[nodiscard]] std::vector<FaultReport> reports() const;
+    /// As Network::met_packet(), for the network fault at that index in reports().
+    [[nodiscard]] bool met_packet(std::size_t index) const;
     [[nodiscard]] std::vector<SeenEvent> seen_events() const { return events_.seen(); }
     /// When nodes were killed, in ascending order.
     [[nodiscard]] const std::vector<std::uint64_t>& kills_ns() const noexcept { return kills_ns_; }

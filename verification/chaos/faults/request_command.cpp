@@ -41,6 +41,12 @@ std::optional<std::string_view> statement_in(std::string_view text) {
     if (text[0] == '*' && after(text, '\n').starts_with('$')) return after(after(text, '\n'), '\n');
     const std::string_view body = text.substr(header_bytes);
     const auto byte = [text](std::size_t at) { return std::size_t{std::uint8_t(text[at])}; };
+    // MongoDB: OP_MSG, or the OP_QUERY of a handshake. The command is the document's first key.
+    constexpr std::size_t key_at = 26;
+    if (text.size() > key_at && text.substr(12, 4) == std::string_view("\xDD\x07\0\0", 4))
+        return byte(20) == 0 ? text.substr(key_at) : "";
+    if (text.size() > key_at && text.substr(12, 4) == std::string_view("\xD4\x07\0\0", 4))
+        return "hello";
     // MySQL: a length of 3 bytes, the sequence number 0, and COM_QUERY or COM_STMT_PREPARE. With
     // query attributes, their counts 0 and 1 come first.
     const std::size_t length = byte(0) | byte(1) << 8U | byte(2) << 16U;
@@ -74,8 +80,12 @@ std::string leading_word(std::span<const std::byte> payload) {
 }
 
 std::string command_of(std::span<const std::byte> payload) {
-    const auto statement = request_command::statement_in(request_command::text_of(payload));
-    return statement ? request_command::first_word(*statement) : leading_word(payload);
+    const std::string_view text = request_command::text_of(payload);
+    if (const auto statement = request_command::statement_in(text))
+        return request_command::first_word(*statement);
+    // Further in, a length or the random bytes of TLS would now and then look like a new command.
+    std::string word = leading_word(payload);
+    return text.starts_with(word) ? word : "";
 }
 
 std::string request_name(const std::string& command, std::uint64_t occurrence) {

@@ -11,9 +11,10 @@
 
 namespace promtact::chaos {
 
-/// In capitals, for Redis, PostgreSQL and MySQL in either case. For others, leading_word().
+/// In capitals, for Redis, PostgreSQL, MySQL and MongoDB in either case. For others, the word in
+/// capitals that the request starts with, as in HTTP.
 std::string command_of(std::span<const std::byte> payload);
-/// A word in capitals near the start, as HTTP has. Empty if there is none.
+/// A word in capitals near the start. Empty if there is none.
 std::string leading_word(std::span<const std::byte> payload);
 /// "INCR #3"
 std::string request_name(const std::string& command, std::uint64_t occurrence);

@@ -35,6 +35,13 @@ TEST(RequestCommand, TakesNoLengthForALetter) {
     }
 }
 
+TEST(RequestCommand, TakesNoRandomBytesForACommand) {
+    EXPECT_EQ(command_in("\x17\3\3\0\x20XQZ \1\2"s), "");
+    // The length of this message of MongoDB reads as "Q", and its random id as a word.
+    const std::string header = "Q\0\0\0ABCD\0\0\0\0\xDD\x07\0\0"s;
+    EXPECT_EQ(command_in(header + "\0\0\0\0\0<\0\0\0\2findAndModify\0"s), "FINDANDMODIFY");
+}
+
 TEST(RequestCommand, KeepsNoPassword) {
     EXPECT_EQ(command_in("p\0\0\0\x10OPEN SESAME\0"s), "");
     EXPECT_EQ(command_in("*2\r\n$4\r\nauth\r\n$6\r\nSECRET\r\n"), "AUTH");

@@ -172,14 +172,19 @@ std::string ClusterControl::describe() const {
     return in_force(names);
 }
 
-// A loss may spare every packet by chance.
-void require_live_faults(Report& report) {
+// As on a link, a test may replace a fault before its first packet.
+void require_live_faults(const Nemesis& nemesis, Report& report) {
+    std::set<FaultKind> settled;
+    for (std::size_t index = 0; index < report.faults.size(); ++index) {
+        const FaultReport& one = report.faults[index];
+        if (one.live && nemesis.met_packet(index)) settled.insert(one.fault.kind);
+    }
     for (const FaultReport& one : report.faults) {
-        if (!one.live || one.fired > 0) continue;
+        if (!one.live || !settled.insert(one.fault.kind).second) continue;
         std::string text = fmt::format(
             "no packet met the fault \"{}\" of chaos set{}", one.name(),
             scenario::names_clients(one.fault) ? "" : "; --to clients disturbs the clients' links");
-        if (one.fault.kind == FaultKind::loss || report.verdict > Verdict::vacuous) {
+        if (report.verdict > Verdict::vacuous) {
             report.warnings.push_back(std::move(text));
         } else {
             report.add(Verdict::vacuous, std::move(text));

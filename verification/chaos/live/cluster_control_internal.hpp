@@ -31,7 +31,7 @@ class ClusterControl {
     std::map<std::size_t, Fault> named_{}; // the nodes of each live fault as typed, by its index
 };
 
-/// A live fault that hit nothing makes the run `vacuous`.
-void require_live_faults(Report& report);
+/// A kind of live fault that no packet has met makes the run `vacuous`.
+void require_live_faults(const Nemesis& nemesis, Report& report);
 
 } // namespace promtact::chaos::live

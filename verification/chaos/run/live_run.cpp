@@ -66,10 +66,6 @@ class LiveRun {
 
   private:
     bool start() {
-        const auto clients_and_leader = [this]() -> std::string {
-            std::string client = driver_.waiting_for();
-            return client.empty() && load_->needs_leader() ? nodes_.leaders().missing() : client;
-        };
         const auto add_clients = [this] { return load_->add_clients(contact_); };
         if (!monitor_.succeeded(nodes_.prepare())) return false;
         clock_.enter(&PhaseTimes::startup_ns);
@@ -77,8 +73,21 @@ class LiveRun {
                monitor_.await("at startup", [this] { return nodes_.waiting_for(); }) &&
                monitor_.succeeded(
                    netns::run_inside(fabric_.host(netns::Fabric::clients), add_clients)) &&
-               monitor_.await("at startup", clients_and_leader) &&
-               load_->try_fresh_keys([this] { return monitor_.healthy(); });
+               await_clients() && load_->try_fresh_keys([this] { return monitor_.healthy(); });
+    }
+
+    bool await_clients() {
+        const auto clients_and_leader = [this]() -> std::string {
+            std::string client = driver_.waiting_for();
+            return client.empty() && load_->needs_leader() ? nodes_.leaders().missing() : client;
+        };
+        if (monitor_.await("at startup", clients_and_leader)) return true;
+        if (report_.verdict == Verdict::stuck && !plan_.cluster.status && driver_.completed() > 0) {
+            report_.causes.emplace_back(
+                R"(other clients were served; if followers refuse requests, set "status": true )"
+                "and let the client report the leader");
+        }
+        return false;
     }
 
     bool inject(std::optional<Sandbox>& command) {
@@ -265,7 +274,7 @@ class LiveRun {
             monitor_.note_last_violations();
             kill_nodes();
         }
-        live::require_live_faults(report_);
+        live::require_live_faults(nemesis_, report_);
         conclude_outside_files(plan_, report_);
         const std::vector<std::string> causes = find_causes(plan_, report_);
         report_.causes.insert(report_.causes.end(), causes.begin(), causes.end());

@@ -486,6 +486,13 @@ class Searcher {
         for (const std::string& warning : result.warnings) {
             if (report_.warnings.size() < 4) warn(warning);
         }
+        const bool added_disk =
+            !file_.plan().cluster.disk &&
+            std::ranges::count(started.proposal.items, DiskAction::power, &Item::disk) > 0;
+        if (added_disk && !failure && result.verdict > Verdict::vacuous) {
+            warn("a run with a power cut has the nodes' data on a modelled disk; if that does not "
+                 "suit the servers, set cluster.disk.size or search with --weights power=0");
+        }
         for (const OutsideFile& file : result.outside_files)
             if (file.read_after_cut) spared_data_ = file.path;
         for (const auto& [goal, count] : result.program.value_or(ProgramCoverage{}).goals)

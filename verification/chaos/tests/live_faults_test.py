@@ -391,7 +391,8 @@ class Cluster(Live):
                 chaos("set --cut " + flags, 2)
             """))
         run = self.chaos({"command": ["sleep", "600"]}, f"{sys.executable} ../test.py", nodes=2)
-        self.finish(run, 0, "verdict: pass", 'no packet met the fault "loss 50%"')
+        self.finish(run, 1, "verdict: vacuous", 'no packet met the fault "loss 50%"')
+        self.assertEqual(len(self.report()["reasons"]), 1)
         self.assertEqual(
             [(one["name"], one["live"], one["fired"] > 0) for one in self.report()["faults"]],
             [("split 1 | clients", True, True), ("delay 100ms all -> clients", True, True),
