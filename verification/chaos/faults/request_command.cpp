@@ -89,7 +89,7 @@ std::string command_of(std::span<const std::byte> payload) {
 }
 
 std::string request_name(const std::string& command, std::uint64_t occurrence) {
-    return fmt::format("{} #{}", command.empty() ? "request" : command, occurrence);
+    return fmt::format("{} #{}", command.empty() ? "unnamed request" : command, occurrence);
 }
 
 } // namespace promtact::chaos

@@ -158,9 +158,9 @@ class Command(unittest.TestCase):
         self.scenario("correct")
         text = self.chaos("--faults 1 --kinds restart --runs 4 --seed 8 --shard 1/2 "
                           "--out o{shard} --junit j{shard}.xml --html r{shard}.html", 0)
-        self.assertIn("verdict: pass\nresult: pass\n", text)
-        self.assertIn("restart 2/2", (self.root / "r1.html").read_text())
-        for part in ("run 1/2, seed 0x9: pass", "run 2/2, seed 0xB: pass", "restart 2/2"):
+        self.assertRegex(text, r"(?s)^verdict: pass\n.*\nresult: pass\n")
+        self.assertIn("injected: 2 restart", (self.root / "r1.html").read_text())
+        for part in ("run 1/2, seed 0x9: pass", "run 2/2, seed 0xB: pass", "injected: 2 restart"):
             self.assertIn(part.lower(), text.lower())
         self.junit("j1.xml", 0, 0)
         self.assertEqual(list((self.root / "o1/runs").iterdir()), [])

@@ -49,6 +49,11 @@ class ChaosCommand : public LeavesNothing {
         EXPECT_TRUE(eventually([&] { return processes() == 0; }));
         LeavesNothing::TearDown();
     }
+    // Nodes share only the output directory with the host, so the scenario's directory becomes it.
+    void share_directory() {
+        out = directory.path();
+        EXPECT_TRUE(write_file_atomic(directory / ".promtact-chaos", ""));
+    }
     // Every process of a run inherits the variable that command() sets.
     // With `status`, only those whose /proc/PID/stat contains it.
     int processes(const std::string& status = "") const {

@@ -48,6 +48,7 @@ class ChaosDisk : public ChaosCommand {
   protected:
     void SetUp() override {
         ChaosCommand::SetUp();
+        share_directory();
         const auto host = powercut::check_host(powercut::FileSystem::ext4);
         if (!host) GTEST_SKIP() << host.error().context;
     }
@@ -79,7 +80,7 @@ class ChaosDisk : public ChaosCommand {
     }
     static Words after_the_faults(const Words& words, const std::string& script) {
         return shell(
-            words, R"sh(cd "$CHAOS_OUT/.."
+            words, R"sh(cd "$CHAOS_OUT"
             until [ $(wc -l <starts) -ge 2 ]; do sleep 0.02; done; )sh" +
                        script);
     }
@@ -152,7 +153,7 @@ TEST_F(ChaosDisk, ANodeMayExitUnderADiskFaultOnlyIfTheScenarioSaysSo) {
     expect(until_it_works(full), 0, {"1 node ran out of space", allowed});
     const Words unprovoked =
         node("echo >>beats; until [ -e go ]; do sleep 0.02; done; exit 9", "", may_exit);
-    expect(shell(unprovoked, R"(: >"$CHAOS_OUT/../go"; sleep 60)"), 1, {"verdict: fail"});
+    expect(shell(unprovoked, R"(: >"$CHAOS_OUT/go"; sleep 60)"), 1, {"verdict: fail"});
 }
 
 TEST_F(ChaosDisk, AFullDiskThatTheNodeNeverNoticesIsVacuous) {
@@ -263,7 +264,7 @@ while True:
     // A refusal would be exit code 1, however busy the host is.
     const std::string knock = "timeout 0.3 bash -c ': </dev/tcp/192.0.2.1/9000'; [ $? = 124 ]";
     expect(shell(cut_until("6000"), knock), 0, {"verdict: pass"});
-    const std::string script = R"sh(cd "$CHAOS_OUT/.."
+    const std::string script = R"sh(cd "$CHAOS_OUT"
         until timeout 0.2 bash -c ': </dev/tcp/192.0.2.1/9000'; do sleep 0.02; done 2>/dev/null
         : >go; until [ -e done ]; do sleep 0.02; done
         echo sockets $(cut -c1-2 boots) boots $(sort -u -k2 boots | wc -l))sh";
@@ -278,7 +279,7 @@ TEST_F(ChaosDisk, BitRotCountsWhenTheNodeReadsIt) {
         write + R"sh(echo >>beats
         while cmp copy "$1/f"; do sleep 0.05; done; : >noticed; sleep 600)sh",
         rot);
-    const std::string wait = R"sh(cd "$CHAOS_OUT/.."
+    const std::string wait = R"sh(cd "$CHAOS_OUT"
         for i in $(seq 1500); do [ -e noticed ] && exit; sleep 0.02; done; exit 42)sh";
     expect(shell(reads, wait), 0, {"2 bits flipped", "verdict: pass"});
     const Words never = node(write + "echo >>beats; sleep 600", rot);

@@ -15,6 +15,7 @@ class ChaosFailure : public ChaosCommand {
   protected:
     void SetUp() override {
         ChaosCommand::SetUp();
+        share_directory();
         const auto host = powercut::check_host(powercut::FileSystem::ext4);
         if (!host) GTEST_SKIP() << host.error().context;
     }
@@ -30,7 +31,7 @@ class ChaosFailure : public ChaosCommand {
             directory / "node.sh", "top=$PWD; cd \"$1\"; if [ ! -e \"$top/up\" ]; then " + first +
                                        "; : >\"$top/up\"; else " + second +
                                        "; : >\"$top/again\"; fi; exec sleep 600"));
-        return shell(words, R"(until [ -e "$CHAOS_OUT/../again" ]; do sleep 0.02; done)");
+        return shell(words, R"(until [ -e "$CHAOS_OUT/again" ]; do sleep 0.02; done)");
     }
     const std::string posix = R"("fileSystem": "posix")";
     const std::string replace =
@@ -46,7 +47,7 @@ TEST_F(ChaosFailure, ANodeThatCannotRestartIsShownWithTheChangesOfItsCut) {
         GTEST_SKIP() << host.error().context;
     expect(
         rebooted(disk, replace, check), 1,
-        {"files changed on node 1\n  node 1: " + undone, "node 1 exited with code 3",
+        {"files changed on node 1\n    node 1: " + undone, "node 1 exited with code 3",
          "which ends: db is stale\n", "the power cut at 0.000 s, on node 1: " + undone});
     const JsonValue json = report();
     const JsonValue& change = json.find("faults")->children.at(0).find("changes")->children.at(0);
@@ -81,7 +82,7 @@ TEST_F(ChaosFailure, AnExitIsAllowedOnlyWithTheLineThatTheScenarioNames) {
             "if [ -e exited ]; then : >again; elif [ -e up ]; then : >exited; "
             "echo 'database is locked now'; echo '" +
                 line + "'; echo '  -v  verbose'; exit 1; fi; : >up; exec sleep 600"));
-        return shell(words, R"(until [ -e "$CHAOS_OUT/../again" ]; do sleep 0.02; done)");
+        return shell(words, R"(until [ -e "$CHAOS_OUT/again" ]; do sleep 0.02; done)");
     };
     expect(
         exits_with("Error: database is locked now"), 0,

@@ -69,7 +69,7 @@ TEST_F(ChaosFreshKeys, AStoreThatLosesOneKeyOfTheTrialDoesNotPass) {
 
 TEST_F(ChaosFreshKeys, WhatTheTrialLeavesOutsideTheDataDirectoriesIsNoViolation) {
     const std::string one_register = R"(cd "$CHAOS_HOME"; key=k0)";
-    const Words words = store(one_register, R"("env": {"CHAOS_HOME": "{data}/../../.."},)", 1);
+    const Words words = store(one_register, R"("env": {"CHAOS_HOME": "{data}/../.."},)", 1);
     expect(words, 0, {"verdict: pass", "no fresh keys, because key once00 had a value"});
     EXPECT_THAT(text_of(out + "/history.edn"), HasSubstr("1000000023"));
 }

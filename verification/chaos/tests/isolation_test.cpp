@@ -53,8 +53,8 @@ TEST_F(ChaosIsolation, EachNodeHasItsOwnRunSharedMemoryAndIpc) {
 
 TEST_F(ChaosIsolation, ACrashKeepsTheSharedMemoryOfItsNode) {
     const Words words = nodes_run(
-        "echo >>/dev/shm/starts; cp /dev/shm/starts .", R"({"type": "restart", "nodes": 1})");
-    const std::string wait = R"sh(cd "$CHAOS_OUT/.."
+        R"(echo >>/dev/shm/starts; cp /dev/shm/starts "$2")", R"({"type": "restart", "nodes": 1})");
+    const std::string wait = R"sh(cd "$CHAOS_OUT/data/1"
         for i in $(seq 1000); do [ $(wc -l <starts) = 2 ] && exit; sleep 0.02; done; exit 1)sh";
     expect(shell(words, wait), 0, {"verdict: pass"});
 }
@@ -77,10 +77,10 @@ TEST_F(ChaosIsolation, ASocketOfTheHostCannotBeTakenOverAndItsFilesStayUsable) {
     const std::string script = "rm -f " + socket + "; : >" + socket + "; : >" + files + "/$1";
     expect(shell(nodes_run(script), "true"), 0, {"verdict: pass"});
     EXPECT_TRUE(std::filesystem::is_socket(socket));
-    EXPECT_EQ(*list_directory(files), (Words{"1", "2"}));
+    EXPECT_EQ(*list_directory(files), Words{});
     std::filesystem::remove(socket);
     std::filesystem::remove_all(files);
-    // A path that a command names is the host's.
+    // A path that the test names is the host's.
     expect(shell(nodes_run(""), "echo >" + files), 0, {"verdict: pass"});
     EXPECT_TRUE(std::filesystem::remove(files));
 }
@@ -88,8 +88,8 @@ TEST_F(ChaosIsolation, ASocketOfTheHostCannotBeTakenOverAndItsFilesStayUsable) {
 TEST_F(ChaosIsolation, ProgramsHaveDifferentProcessIds) {
     if (::access("/proc/sys/kernel/ns_last_pid", F_OK) != 0)
         GTEST_SKIP() << "needs CONFIG_CHECKPOINT_RESTORE";
-    expect(
-        shell(nodes_run("mkdir pid-$$"), "mkdir \"$CHAOS_OUT/../pid-$$\""), 0, {"verdict: pass"});
+    const Words words = nodes_run(R"(mkdir "$2/../pid-$$")");
+    expect(shell(words, R"(mkdir "$CHAOS_OUT/data/pid-$$")"), 0, {"verdict: pass"});
 }
 
 TEST_F(ChaosIsolation, NodesFindEachOtherByMulticastAndBroadcast) {

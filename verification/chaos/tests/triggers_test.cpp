@@ -12,6 +12,7 @@ namespace triggers_test {
 
 class ChaosTriggers : public ChaosCommand {
   protected:
+    ChaosTriggers() { share_directory(); }
     // Each node counts its starts in starts-ID. The run lasts until `done` succeeds there.
     Words until(const std::string& done, const std::string& script, const std::string& faults) {
         const Words words = custom(
@@ -23,7 +24,7 @@ class ChaosTriggers : public ChaosCommand {
                                 "until [ -e go ]; do sleep 0.01; done\n" +
                                     script + "\nexec sleep 600"));
         return shell(
-            words, R"sh(cd "$CHAOS_OUT/.."; touch go; starts() { wc -l <starts-$1; }
+            words, R"sh(cd "$CHAOS_OUT"; touch go; starts() { wc -l <starts-$1; }
                 until )sh" +
                        done + "; do sleep 0.02; done");
     }

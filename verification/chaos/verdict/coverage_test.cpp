@@ -50,12 +50,12 @@ TEST_F(ChaosCoverage, OneLostWriteAmongHundredsOfKeysIsNamed) {
         "workload": {"keys": 1000000, "reads": 0},
         "cluster": {"command": ["sleep", "600"], "client": {"rate": 100000, "minOperations": 600,
           "freshKeys": false, "timeout": "20s", "command": ["sh", "client.sh",
-            "n=$((n + 1)); [ $n != 300 ] || { echo $file >lost; file=/dev/null; }",
+            "n=$((n + 1)); [ $n != 300 ] || { echo $file >\"$2/lost\"; file=/dev/null; }",
             "{data}"]}})json");
     expect(words, 1, {"verdict: fail", "1 acknowledged write was lost: k", " = 300 at"});
     const JsonValue json = report();
     const JsonValue& lost = json.find("lost_writes")->find("first")->children.at(0);
-    EXPECT_THAT(text_of(directory / "lost"), testing::EndsWith(lost.find("key")->text + "\n"));
+    EXPECT_THAT(text_of(out + "/data/1/lost"), testing::EndsWith(lost.find("key")->text + "\n"));
 }
 
 TEST_F(ChaosCoverage, ALaterWriteCannotHideWhatACrashLost) {
