@@ -3,8 +3,8 @@
 #
 # The verbs for working on Promtact. The Makefile includes this file, and `make help-all` lists them.
 
-.PHONY: setup benchmarks mutants test-release test-powercut-deep bench evidence evidence-update evidence-check test-hosts \
-  test-diagnoses test-watch bench-watch findings published-bugs powercut-scores chaos-scores \
+.PHONY: setup benchmarks mutants test-release test-powercut-deep bench bench-growth evidence evidence-update evidence-check \
+  test-hosts test-diagnoses test-watch bench-watch findings published-bugs powercut-scores chaos-scores \
   published-cluster-bugs verify fuzz fmt lint lint-full coverage asan ubsan tsan portable-arm64 \
   portable-arm64-binary portable-arm64-sources portable-sources test-kernels test-arm64 ci nightly
 
@@ -25,6 +25,9 @@ test-powercut-deep: ## give each subject of powercut 2,000 states instead of the
 
 bench: benchmarks ## micro-benchmarks and the storage ladder; JSON in build/bench
 	@tools/run_bench.sh
+
+bench-growth: binary ## how each command's CPU time and memory grow with 10 times the input (root; ONLY=regex)
+	@python3 -B verification/campaigns/growth.py $(PROMTACT) --only '$(ONLY)'
 
 evidence: binary ## regenerate every document that shows figures, from results/
 	@tools/as_user.sh $(PROMTACT) evidence render
