@@ -55,7 +55,7 @@ exit codes:
   0    pass
   1    fail, vacuous, stuck or error
   2    bad usage or file
-  5    invalid or budget_exhausted
+  5    invalid
   77   unsupported or denied
   130  interrupted
 )";
@@ -250,6 +250,7 @@ enum class Format : std::uint8_t { summary, text, json };
 Result<durability::Report> execute(
     durability::Plan& plan, bool chosen_fs, const std::string& saved, const std::string& out,
     Format format) {
+    const bool is_root = ::geteuid() == 0; // before a user namespace makes everybody root
     PROMTACT_TRY_ASSIGN(const std::string warning, durability::adapt_to_user(plan, chosen_fs));
     LiveStatus status(format == Format::summary);
     const durability::RunOptions options{
@@ -262,10 +263,11 @@ Result<durability::Report> execute(
         saved.empty() ? durability::run(plan, options) : durability::recheck(plan, saved, options);
     if (report && saved.empty() && !warning.empty()) {
         report->warnings.push_back(warning);
+        const char* needs = plan.recorder == durability::Recorder::ptrace ? "root and FUSE"
+                            : is_root ? "loop devices and mkfs.ext4"
+                                      : "root";
         report->routine_warnings.emplace_back(
-            warning, plan.recorder == durability::Recorder::ptrace
-                         ? "model only (real disks need root and FUSE)"
-                         : "model only (real disks need root)");
+            warning, std::string("model only (real disks need ") + needs + ")");
     }
     return report;
 }

@@ -54,14 +54,18 @@ Result<std::string> adapt_to_user(Plan& plan, bool chosen) {
     const bool real = !plan.file_systems.empty();
     const bool needs_real = real && (chosen || plan.states == 0U);
     const bool traceable = !needs_real && plan.root.empty() && plan.volumes.empty();
-    const bool has_disks = real && powercut::check_host(plan.file_systems[0]);
+    const Result<void> disks = real ? powercut::check_host(plan.file_systems[0]) : Result<void>{};
+    const bool has_disks = real && disks;
     if (!plan.recorder && traceable && (::geteuid() == 0 || !has_disks) &&
         (!UniqueFd(::open("/dev/fuse", O_RDWR | O_CLOEXEC)) || lacks_namespaces())) {
         plan.recorder = Recorder::ptrace;
     }
     if (plan.recorder == Recorder::ptrace)
         return traceable ? use_model_alone(plan, "root and FUSE") : "";
-    if (::geteuid() == 0) return std::string();
+    if (::geteuid() == 0) {
+        if (disks || needs_real) return std::string();
+        return use_model_alone(plan, "what this host lacks: " + describe(disks.error()));
+    }
     if (plan.root.empty()) PROMTACT_TRY(check_plan(plan)); // an image may supply the command
     if (has_disks) return std::string();                   // through capabilities
     if (needs_real) {

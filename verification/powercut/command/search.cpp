@@ -154,7 +154,7 @@ class Search {
     Step add_long_run(const Budget& budget) {
         if (wants_long_run()) {
             PROMTACT_TRY_ASSIGN(
-                auto run, record_long_run(executors_[0], subject_, *first_, report_));
+                auto run, record_long_run(executors_[0], subject_, *first_, report_, session_.evidence));
             // A third of the time has passed, so that says how many states a duration is worth.
             if (run) {
                 explorer_->add_long_run(
@@ -239,11 +239,6 @@ class Search {
             if (!failing && (!long_run_waits_ || options_.interrupted())) break;
             PROMTACT_TRY(failing ? follow(*failing) : add_long_run(budget));
             if (executors_.size() < jobs) return {};
-        }
-        if (budget.ran_out(spent)) {
-            session_.note(
-                {Seen::out_of_time, "10 minutes were too few for the default number of states; set "
-                                    "--duration or --states"});
         }
         return options_.interrupted() ? Observation{Seen::interrupted, "interrupted"} : Step{};
     }

@@ -26,8 +26,6 @@ Verdict verdict_for(Seen seen) {
     case Seen::blind_checker:
     case Seen::undecided:
         return Verdict::vacuous;
-    case Seen::out_of_time:
-        return Verdict::budget_exhausted;
     case Seen::accepted:
         break;
     }

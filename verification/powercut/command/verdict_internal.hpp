@@ -22,8 +22,7 @@ enum class Seen : std::uint8_t {
     nothing_to_test,
     blind_checker, // it accepted a negative control
     undecided,     // a failure can be neither shown nor ruled out, on any disk
-    out_of_time,
-    accepted, // a saved case was
+    accepted,      // a saved case was
 };
 
 struct Observation {

@@ -72,6 +72,15 @@ class Defaults(PowercutCase):
             self.assertIn("exited with code 3 after 10100 lines", str(report["warnings"]))
             self.assertIn(warning, str(report["warnings"]))
 
+    def test_a_dead_writers_files_that_cannot_be_checked_are_no_pass(self):
+        (self.work / "store.py").write_text(DIES)
+        report = self.powercut(
+            "vacuous", *FEW[2:], "--states", "200", "--survives", "kill", "--cuts-per-disk", "1",
+            "--setup", ":>{data}/log", "--writer", f"{PYTHON} store.py {{data}} empties",
+            "--checker", "grep -qx 10099 {acks} && repair-tool; [ $? != 127 ] || exit 127; "
+            "! grep -avxFf {data}/log {acks}")
+        self.assertRegex(report["reason"], "after 10100 lines.*left, the checker exited")
+
     def test_the_remedy_for_an_ignored_short_write_is_to_check_the_count(self):
         report = self.powercut(
             "fail", "--confirm", "none", "--survives", "full-disk", "--setup", "seq 3000 >log",

@@ -128,6 +128,13 @@ class Rootless(OrdinaryUser):
                      {"become": "setpriv --bounding-set -sys_admin"}):
             self.expect(self.as_user(*SED, **lack), 1, "recorder      ptrace", ALONE)
 
+    def test_root_without_loop_devices_gets_the_verdict_of_the_model(self) -> None:
+        host = {"become": "", "more": "mount -t tmpfs test /dev; mknod /dev/fuse c 10 229;"
+                                      "mknod /dev/null c 1 3"}
+        for sync, code in (("sync {data}/$k", 0), ("sync {data}", 1)):
+            self.expect(self.as_user(*store(sync), **host), code, "model alone", "loop-control")
+        self.expect(self.as_user("--fs", "ext4", *store(":"), **host), 77, "loop-control")
+
     def test_saved_files_of_other_users_are_denied(self) -> None:
         self.finish(self.start("powercut", "--fs", "posix", "--confirm", "none", "--setup",
                                "chown 7 {data}", *store(":")), 1)

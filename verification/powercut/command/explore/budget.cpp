@@ -7,8 +7,6 @@
 namespace promtact::durability {
 namespace {
 
-constexpr std::chrono::minutes default_time_max(10);
-
 // A restart also shows which calls of a recovery can fail.
 bool is_asked_for(const Plan& plan, Lane lane) {
     return is_wanted(plan, lane.hazard()) ||
@@ -55,8 +53,7 @@ Budget::Budget(const Plan& plan, std::uint64_t unit)
                       : 5 * unit;
     const std::uint64_t base = fixed_ ? states_ : real ? unit : 2 * unit;
     errors_ = std::max(base * 2 / 5, std::min<std::uint64_t>(base * 3 / 2, 12));
-    time_.fill(
-        fixed_ || aims_ || plan.write_accept ? std::chrono::nanoseconds::max() : default_time_max);
+    time_.fill(std::chrono::nanoseconds::max());
     if (plan.time) time_ = {*plan.time * 19 / 20, *plan.time / 2, *plan.time / 20};
     for (const Lane lane : all_lanes())
         if (is_asked_for(plan, lane)) limits_[lane] = limits_of(lane);
@@ -114,11 +111,6 @@ bool Budget::allows(const Spent& spent, Lane lane, Depth depth) const {
     if (spent.failed && !plan_.keep_going)
         limit = std::min(limit, limit_after_failure(limits->second, spent, lane, depth));
     return (error ? spent.errors : spent.states) < limit;
-}
-
-bool Budget::ran_out(const Spent& spent) const {
-    return spent.stage == Stage::states && !plan_.time && spent.time >= time_[0] &&
-           spent.states < states_ - states_ / 20;
 }
 
 } // namespace promtact::durability

@@ -42,8 +42,6 @@ class Budget {
     [[nodiscard]] std::uint64_t states() const { return states_; }
     [[nodiscard]] std::uint64_t errors() const { return errors_; }
     [[nodiscard]] bool allows(const Spent& spent, Lane lane, Depth depth) const;
-    /// Whether the default time has ended the search before the default number of states.
-    [[nodiscard]] bool ran_out(const Spent& spent) const;
 
   private:
     /// Of one lane. Each counts all states, or all errors, that the search has spent.

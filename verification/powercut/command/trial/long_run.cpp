@@ -87,8 +87,9 @@ bool needs_long_run(const Plan& plan, const FirstRun& first) {
            written < stored_bytes(model.end()) + discarded_bytes;
 }
 
-Result<std::optional<LongRun>>
-record_long_run(Executor& executor, const Subject& subject, const FirstRun& first, Report& report) {
+Result<std::optional<LongRun>> record_long_run(
+    Executor& executor, const Subject& subject, const FirstRun& first, Report& report,
+    Evidence& evidence) {
     const Plan& plan = subject.plan;
     const std::uint64_t to_fill = bytes_to_fill_log(first.scenario->model);
     const std::uint64_t bytes = std::max(
@@ -128,10 +129,13 @@ record_long_run(Executor& executor, const Subject& subject, const FirstRun& firs
     run.check_cpu = cpu_of_children() - cpu_before;
     // A slow checker must not be blamed on a crash.
     if (run.at_end.stuck() || could_not_run(run.at_end.code)) {
-        return without_long_run(
-            report, fmt::format(
-                        "with {} lines, {}{}", run.lines, run.at_end.symptom,
-                        run.at_end.stuck() ? "; raise --timeout" : ""));
+        const std::string why =
+            run.at_end.symptom + (run.at_end.stuck() ? "; raise --timeout" : "");
+        if (!outcome.failed())
+            return without_long_run(report, fmt::format("with {} lines, {}", run.lines, why));
+        evidence.observations.push_back(
+            {Seen::undecided, death + ". On the files that it left, " + why, outcome.output});
+        return std::optional<LongRun>();
     }
     if (!outside.is_sure(recording->ops.size())) run.at_end = {};
     // A store that is full has kept its data, but every restart of it would fail.

@@ -26,9 +26,11 @@ struct LongRun {
 bool needs_long_run(const Plan& plan, const FirstRun& first);
 /// The longest that it takes on an idle host.
 std::chrono::nanoseconds long_run_time(const Plan& plan);
-/// Empty, with a warning, if the commands cannot cope with that much data.
-Result<std::optional<LongRun>>
-record_long_run(Executor& executor, const Subject& subject, const FirstRun& first, Report& report);
+/// Empty, with a warning, if the commands cannot cope with that much data. Adds a doubt to
+/// `evidence` if the writer died and its files could not be checked.
+Result<std::optional<LongRun>> record_long_run(
+    Executor& executor, const Subject& subject, const FirstRun& first, Report& report,
+    Evidence& evidence);
 
 /// Lets a repetition of the scenario get as far, if that is a long run.
 void allow_long_run(const Scenario& scenario, posix::RecordOptions& options, Enough& enough);

@@ -11,8 +11,8 @@
 namespace promtact::durability {
 
 /// Without FUSE or namespaces, it chooses the ptrace recorder and the model, if the plan allows.
-/// With them, it does nothing for root. Otherwise it limits the plan to the model, continues in a
-/// new process as sandbox::become_rootless() does, and returns a warning for the report. `chosen`:
+/// Without real disks, it limits a default plan to the model, and returns a warning for the report.
+/// An ordinary user then continues in a new process, as with sandbox::become_rootless(). `chosen`:
 /// the user has named the plan's file systems. Errors: denied for a chosen real file system; denied
 /// or unsupported, naming what the host lacks; those of check_plan().
 Result<std::string> adapt_to_user(Plan& plan, bool chosen);
