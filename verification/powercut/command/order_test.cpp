@@ -122,7 +122,7 @@ TEST(PowercutBudget, FollowsThePlanAndTheCallSites) {
     EXPECT_EQ(limit({.survives = {Hazard::posix}}, tears, Depth::repeat), 2000U);
     EXPECT_EQ(limit({.survives = {Hazard::posix}}, syncs, Depth::call_site), 0U);
     EXPECT_EQ(limit({.time = 2s}, tears, Depth::call_site, {.time = 2s}), 0U);
-    EXPECT_EQ(limit(model, tears, Depth::repeat, {.time = 1h}), 2000U);
+    EXPECT_EQ(limit(model, tears, Depth::repeat, {.stage = Stage::last_states, .time = 1h}), 2000U);
 }
 
 TEST(PowercutBudget, FailuresCloseNoOtherPhaseOrRow) {

@@ -154,7 +154,8 @@ class Search {
     Step add_long_run(const Budget& budget) {
         if (wants_long_run()) {
             PROMTACT_TRY_ASSIGN(
-                auto run, record_long_run(executors_[0], subject_, *first_, report_, session_.evidence));
+                auto run,
+                record_long_run(executors_[0], subject_, *first_, report_, session_.evidence));
             // A third of the time has passed, so that says how many states a duration is worth.
             if (run) {
                 explorer_->add_long_run(

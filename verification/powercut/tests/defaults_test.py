@@ -97,6 +97,13 @@ class Defaults(PowercutCase):
         self.assertRegex(done.stdout, "(?s)^pass: .*--quick ended the program.*\nresult: pass\n$")
         self.assertRegex(done.stderr, r"powercut \d+ of at most 40 I/O errors")
 
+    def test_quick_blames_only_a_program_whose_retry_does_not_repair_its_file(self):
+        repair = "for n in $(seq 20); do echo new >f && break; done"
+        for verdict, retry in (("pass", repair), ("fail", "false")):
+            self.powercut(
+                verdict, "--quick", "--confirm", "none", "--survives", "full-disk", "--setup",
+                "echo old >f", "--", "sh", "-c", f"echo new >f || {{ sleep 4; {retry}; }}")
+
     def test_quick_ends_the_backoff_of_a_writer(self):
         report = self.powercut(
             "pass", "--quick", "--survives", "full-disk", "--cuts-per-disk", "1", "--checker",

@@ -108,8 +108,10 @@ class PrivateMounts(OrdinaryUser):
             *self.one_command()))
 
     def test_a_disk_that_is_mounted_before_a_cluster_starts_again(self):
+        self.signs = self.out  # the only place where a node's writes reach the host
+        pause = self.pause_at("began", "go")
         trace = "/usr/bin/python3 -Sc 'import ctypes as c, os; os._exit(c.CDLL(None).ptrace(0))'"
-        node = {"command": ["sh", "-ec", f"{self.pause}; {trace}; : >{{data}}/up;"
+        node = {"command": ["sh", "-ec", f"{pause}; {trace}; : >{{data}}/up;"
                             "while sleep 0.1; do echo >{data}/f; done"],
                 "ready": {"command": ["sh", "-c", "test -e {data}/up"], "timeout": "2m"}}
         # A tracer keeps the node from using ptrace, so the cluster starts again without one.

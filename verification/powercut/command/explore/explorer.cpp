@@ -7,6 +7,7 @@
 #include <promtact/posix/hash.hpp>
 
 #include "explore/explorer_internal.hpp"
+#include "explore/io_errors_internal.hpp"
 
 namespace promtact::durability {
 namespace {
@@ -375,6 +376,16 @@ Result<void> Explorer::perform(Executor& executor, const Turn& turn, const SomeS
     return {};
 }
 
+// The retries that a quick search did not wait for may repair the files, so a run that it has cut
+// short must not decide the verdict.
+Result<bool> Explorer::needs_patience(Executor& executor, const FaultRun& run) const {
+    if (!run.cut_short || spent.failed) return false;
+    const auto end = prepare(run.scenario, {end_of_failed_run(run.scenario.model)}, Check::checker);
+    if (!end) return false;
+    PROMTACT_TRY_ASSIGN(const Outcome outcome, subject_.test(executor, *end));
+    return outcome.failed();
+}
+
 // Giving up after an error is right, and after SIGKILL a stale lock may be all that is wrong. A
 // writer that did not restart is therefore blamed only if it also fails on those files after a
 // reboot.
@@ -389,8 +400,11 @@ Result<void> Explorer::perform(Executor& executor, const Turn& turn, Fault fault
     // own.
     fault.stacks = fault.stacks || with_stacks || spent.causes > 0 || !subject_.plan.accept.empty();
     PROMTACT_TRY_ASSIGN(auto run, record_fault(executor, subject_, first_, fault));
-    if (run) PROMTACT_TRY(find_altered_files(executor, subject_, first_, fault, run->scenario));
     if (!run) return {};
+    PROMTACT_TRY_ASSIGN(const bool repeat, needs_patience(executor, *run));
+    fault.patient = fault.patient || repeat;
+    if (repeat) return perform(executor, turn, fault);
+    PROMTACT_TRY(find_altered_files(executor, subject_, first_, fault, run->scenario));
     std::list<Scenario> one;
     const Scenario& scenario = one.emplace_back(std::move(run->scenario));
     // Once the search has stopped early, another loss may have a cause that it has not met.

@@ -56,6 +56,7 @@ class Explorer {
     prepare(const Scenario& scenario, const posix::Crash& crash, Check check) const;
     bool was_accepted(const Turn& turn, const Digest128& digest);
     bool count_state(const FailingState& failing);
+    Result<bool> needs_patience(Executor& executor, const FaultRun& run) const;
     Result<bool> survives(Executor& executor, const Turn& turn, FailingState failing);
     void keep(const Turn& turn, std::list<Scenario>& one, std::vector<Group> groups);
     void note_unstepped(const posix::Model& model, Report& report);

@@ -225,6 +225,8 @@ record_fault(Executor& executor, const Subject& subject, const FirstRun& first, 
     posix::RecordOptions options = options_for(fault, survey);
     allow_long_run(base, options, enough);
     executor.usual_answer = first.answer_time;
+    executor.patient = fault.patient;
+    const std::uint64_t ended_waits = executor.ended_waits;
     Backend& backend = executor.backend();
     const bool reopens = base.parent != nullptr;
     // After a failed sync of a directory, the file system needs a new backend.
@@ -274,7 +276,8 @@ record_fault(Executor& executor, const Subject& subject, const FirstRun& first, 
     if (kill) run.phase = Phase::after_kill;
     if (restarts) ++run.run;
     run.first = point;
-    return std::optional(FaultRun{std::move(run), restarts && outcome->failed()});
+    return std::optional(FaultRun{
+        std::move(run), restarts && outcome->failed(), executor.ended_waits > ended_waits});
 }
 
 // A time, a random name or a race also gives other bytes, but does not follow the error as it is

@@ -36,6 +36,7 @@ struct Fault {
     ErrorToInject error{};
     bool stacks = false;              // reading them takes longer than the run
     std::uint64_t stepped_stores = 0; // instead of a fault; see RecordOptions
+    bool patient = false;             // see Executor
 };
 /// The checker runs on a part of the stores to mappings that came between two calls.
 struct SomeStores {

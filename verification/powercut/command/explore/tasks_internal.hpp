@@ -45,6 +45,7 @@ Result<std::vector<Group>> later_access_faults_of(
 struct FaultRun {
     Scenario scenario;
     bool restart_failed = false;
+    bool cut_short = false; // a quick search ended it while it waited after the error
 };
 /// Empty if this run did not get as far as the fault. Without one, it lists Recording::accesses.
 Result<std::optional<FaultRun>>

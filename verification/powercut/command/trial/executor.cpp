@@ -61,7 +61,7 @@ Result<void> Executor::conclude(Report& report, Evidence& evidence) const {
         warn("after an I/O error, the writer neither went on nor exited in time; what it would "
              "have done later was not tested");
     }
-    if (ended_a_wait_) {
+    if (ended_waits > 0) {
         warn("--quick ended the program while it waited after an I/O error; its later retries "
              "were not tested");
     }
@@ -107,13 +107,13 @@ void Executor::note_hang(Outcome& outcome) {
 }
 
 bool Executor::stops_waiting(std::chrono::nanoseconds since_error) const {
-    return plan_.quick &&
+    return plan_.quick && !patient &&
            since_error >
                2 * usual_answer + (waited_ < quick_waits_max ? quick_wait : quick_last_wait);
 }
 
 void Executor::note_wait(std::chrono::nanoseconds since_error, bool ended) {
-    ended_a_wait_ = ended_a_wait_ || (ended && stops_waiting(since_error));
+    if (ended && stops_waiting(since_error)) ++ended_waits;
     waited_ += std::max(since_error - 2 * usual_answer, {});
 }
 

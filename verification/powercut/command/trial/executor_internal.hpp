@@ -96,6 +96,8 @@ class Executor {
     std::chrono::nanoseconds latest_answer{};
     /// The same without a fault. A quick search waits only a little longer after an error.
     std::chrono::nanoseconds usual_answer{};
+    bool patient = false;                   // lifts that limit
+    std::uint64_t ended_waits = 0;          // runs that the limit has ended
     std::vector<std::string> environment{}; // further variables for the commands
     bool notes_reads = false;               // see Execution
 
@@ -116,7 +118,6 @@ class Executor {
     bool repeatable_ = false;
     std::uint64_t silent_runs_ = 0;     // whose writer neither printed nor exited after an error
     std::chrono::nanoseconds waited_{}; // after errors, beyond the usual time
-    bool ended_a_wait_ = false;
 };
 
 } // namespace promtact::durability
