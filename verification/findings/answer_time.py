@@ -19,8 +19,8 @@ from published import cpu_clock
 EXAMPLES = Path(__file__).resolve().parents[2] / "examples/powercut"
 # The starts of the line that answers, and the target for the ratio of the times.
 GOALS = {"sqlite-off": (("found in the model: ", "cause "), 0.1),
-         "sqlite-extra": (("pass: ",), 0.5)}
-COVERAGE = ("recorded ", "long run ", "states ", "failed syncs ", "I/O errors ", "reused ")
+         "sqlite-extra": (("result: pass",), 0.5)}
+COVERAGE = ("recorded ", "long run ", "states ", "failed syncs ", "I/O errors ", "skipped ")
 
 
 def measure(promtact: str, example: str) -> tuple[float, float]:
