@@ -43,7 +43,7 @@ std::string use_model_alone(Plan& plan, const std::string& needed) {
     plan.file_systems.clear();
     plan.confirm.clear();
     if (!expects_real) return "";
-    return "this is the verdict of the POSIX model alone; confirmation on a real file system "
+    return "this is the verdict of the crash model alone; confirmation on a real file system "
            "needs " +
            needed;
 }

@@ -24,7 +24,7 @@ mknod -m {mode} /run/fuse c 10 229; mount --bind /run/fuse /dev/fuse; {more}
 exec {become} /run/program powercut "$@"
 """
 SED = ("--setup", "echo old >f", "--", "sed", "-i", "s/old/new/", "f")
-ALONE = "verdict of the POSIX model alone; confirmation on a real file system needs root"
+ALONE = "verdict of the crash model alone; confirmation on a real file system needs root"
 
 
 def store(sync: str) -> tuple[str, ...]:
