@@ -35,14 +35,15 @@ struct ImageHeader {
     }
 };
 
-std::uint64_t fingerprint_of(std::string_view image) {
+void take_fingerprints(Inspection& job) {
     std::array<std::uint64_t, 256> counts{};
-    for (const char byte : image)
+    for (const char byte : job.image)
         ++counts[static_cast<unsigned char>(byte)];
     TraceHash hash;
     for (const std::uint64_t count : counts)
         hash.add<1>({{count}});
-    return hash.value().low;
+    job.fingerprint = hash.value().low;
+    job.exact = digest128(bytes_of(job.image)).low;
 }
 
 /// Moves bytes from the front of `from` to the front of `to`, and advances both.
@@ -197,7 +198,7 @@ std::shared_ptr<Inspection> ApplicationMachine::take_image(Worker& worker, bool 
         const std::unique_ptr<StateMachine> copy = std::move(job->copy);
         const StateMachine& view = copy ? *copy : *source;
         job->exception = exception_from([&] { job->image = view.snapshot(); });
-        if (fingerprint) job->fingerprint = fingerprint_of(job->image);
+        if (fingerprint) take_fingerprints(*job);
         job->phase = Capture::done;
     });
     return job;
@@ -207,12 +208,13 @@ std::shared_ptr<Inspection> ApplicationMachine::rebuild(Worker& worker, std::str
     auto job = std::make_shared<Inspection>(); // shared with the worker
     job->image = std::move(image);
     worker.post([make = type_.make, job] {
+        job->restored = digest128(bytes_of(job->image)).low;
         job->exception = exception_from([&] {
             job->copy = make();
             job->copy->restore(std::exchange(job->image, {}));
             job->image = job->copy->snapshot();
         });
-        job->fingerprint = fingerprint_of(job->image);
+        take_fingerprints(*job);
         job->phase = Capture::done;
     });
     return job;

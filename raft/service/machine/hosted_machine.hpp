@@ -100,6 +100,8 @@ struct Inspection {
     std::string image{};
     /// Ignores the order of the image's bytes, which may follow that of a hash table.
     std::uint64_t fingerprint = 0;
+    std::uint64_t exact = 0;    // a hash of the image's bytes in their order
+    std::uint64_t restored = 0; // the same hash of the image that rebuild() was given
     std::optional<std::string> exception{};
 };
 

@@ -10,7 +10,7 @@ namespace {
 
 void check_fields(auto& io, auto& r) {
     io(r.build, r.since, r.wants_check, r.check_at);
-    io(r.state.index, r.state.hash, r.state.trusted, r.state.passed);
+    io(r.state.index, r.state.hash, r.state.exact, r.state.trusted, r.state.passed);
     io(r.piece.index, r.piece.is_answer, r.piece.offset, r.piece.total_bytes, r.piece.bytes);
 }
 

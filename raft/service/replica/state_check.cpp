@@ -182,7 +182,11 @@ void StateCheck::after_capture() {
         return;
     }
     machine().note_image_bytes(job->image.size());
-    own_ = {.index = round_->index, .hash = job->fingerprint, .trusted = parts_.program.trusted()};
+    own_ = {
+        .index = round_->index,
+        .hash = job->fingerprint,
+        .exact = job->exact,
+        .trusted = parts_.program.trusted()};
     round_->phase = Round::Phase::comparing;
     round_->deadline = parts_.host.now() + patience();
     offers_[own_.index] = {std::move(job), round_->deadline + patience()};
@@ -204,6 +208,13 @@ std::uint64_t StateCheck::since_of(raft::NodeId member) const {
     return since == 0 ? std::numeric_limits<std::uint64_t>::max() : since;
 }
 
+/// Bytes in another order may come from a hash table, or from two balances that have changed
+/// places. Order counts only where another build is involved, because each difference costs a copy.
+bool StateCheck::alike(const StateFingerprint& one, const StateFingerprint& other) const {
+    const bool order_counts = !own_.trusted || (is_cheap() && builds_differ());
+    return order_counts ? one.exact == other.exact : one.hash == other.hash;
+}
+
 /// The trusted voter whose state stands: one that a quorum shares, or else the one whose build has
 /// served longest. Nothing while further answers could change that.
 std::optional<raft::NodeId> StateCheck::choose_source() const {
@@ -217,7 +228,7 @@ std::optional<raft::NodeId> StateCheck::choose_source() const {
             complete = false;
         if (state == nullptr || !state->trusted) continue;
         const auto shares = [&](raft::NodeId voter) {
-            return state_of(voter) != nullptr && state_of(voter)->hash == state->hash;
+            return state_of(voter) != nullptr && alike(*state_of(voter), *state);
         };
         const std::tuple rank(
             !state->passed && !raft::has_quorum(members, shares), since_of(id), id);
@@ -234,8 +245,8 @@ void StateCheck::compare() {
     const std::optional<raft::NodeId> source = choose_source();
     if (!source) return;
     round_->source = *source;
-    round_->source_hash = state_of(*source)->hash;
-    if (round_->source_hash == own_.hash || (incomparable_ && own_.trusted)) return pass();
+    round_->source_state = *state_of(*source);
+    if (alike(round_->source_state, own_) || (incomparable_ && own_.trusted)) return pass();
     differs_ = true;
     if (!round_->holds) return end_round(); // the next check holds the entries
     round_->phase = Round::Phase::fetching;
@@ -273,6 +284,8 @@ void StateCheck::on_piece(raft::NodeId member, const ImagePiece& piece) {
 void StateCheck::after_restore() {
     if (machine().capture() == HostedMachine::Capture::reading_state) return;
     const std::shared_ptr<Inspection> job = std::move(round_->job); // shared with the worker
+    // The source may have replaced its own state meanwhile, even between two pieces.
+    if (job->restored != round_->source_state.exact) return end_round();
     const bool same_build = peers_.at(round_->source).build == parts_.program.record().build;
     if (job->exception) {
         log_event(
@@ -285,7 +298,7 @@ void StateCheck::after_restore() {
         if (own_.trusted) pass();
         return;
     }
-    const bool faithful = job->fingerprint == round_->source_hash;
+    const bool faithful = job->fingerprint == round_->source_state.hash;
     if (same_build && !faithful && !std::exchange(incomparable_, true)) {
         log_event(
             LogLevel::warn, "cannot compare states, because snapshot() holds more than the state",
@@ -294,6 +307,7 @@ void StateCheck::after_restore() {
     if (job->fingerprint != own_.hash && (faithful || !same_build)) note_repair();
     machine().adopt(parts_.snapshots.worker(), job);
     own_.hash = job->fingerprint;
+    own_.exact = job->exact;
     offers_[own_.index] = {job, parts_.host.now() + patience()};
     pass();
 }
@@ -320,7 +334,7 @@ void StateCheck::pass() {
     parts_.program.trust();
     passed_digest_ = round_->digest;
     own_.trusted = ever_passed_ = true;
-    own_.passed = own_.hash == round_->source_hash;
+    own_.passed = own_.hash == round_->source_state.hash;
     differs_ = wanted_ = false;
     waiting_since_.reset();
     end_round();

@@ -84,7 +84,7 @@ class StateCheck {
         Time deadline{};
         std::shared_ptr<Inspection> job{}; // shared with the worker
         raft::NodeId source = raft::no_node;
-        std::uint64_t source_hash = 0;
+        StateFingerprint source_state{};
         std::string image{};
     };
     /// One of our images, for the members that turn out to differ.
@@ -102,6 +102,7 @@ class StateCheck {
     [[nodiscard]] const StateFingerprint* state_of(raft::NodeId member) const;
     [[nodiscard]] std::uint64_t since_of(raft::NodeId member) const;
     [[nodiscard]] std::optional<raft::NodeId> choose_source() const;
+    [[nodiscard]] bool alike(const StateFingerprint& one, const StateFingerprint& other) const;
 
     void broadcast(const ApplicationReport& report);
     void announce_if_due();

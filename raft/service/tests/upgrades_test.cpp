@@ -213,6 +213,17 @@ TEST_F(ServiceUpgrades, AChangeThatShowsInNoReplyShowsInNoQueryAndIsReported) {
     EXPECT_TRUE(eventually([&] { return status(3).ready; }));
 }
 
+TEST_F(ServiceUpgrades, AChangeThatOnlyReordersTheSnapshotShowsInNoQuery) {
+    const MachineType reversing = build_of<Stock>("21 becomes 12", 100, 9);
+    launch(3);
+    kill({3}, sell("79"));
+    restart(3, reversing);
+    expect_left("21", 3);
+    ASSERT_TRUE(all_ready());
+    sell("-11"); // 32 and not 23
+    expect_left("32", 3);
+}
+
 /// Each instance lists its table in another order. A checksum then hides that it is only the order.
 struct Table {
     struct Hash {
@@ -333,7 +344,7 @@ TEST_F(ServiceUpgrades, NoReplyWaitsForItsRecord) {
 }
 
 TEST(ServiceApplicationReport, RoundTripsAndRefusesEveryTruncation) {
-    const ApplicationReport report{7, 3, 2, true, 9, {8, 77, true, false}, {8, true, 1, 5, "abc"}};
+    const ApplicationReport report{7, 3, 2, true, 9, {8, 77, 78, true, false}, {8, true, 1, 5, "abc"}};
     const std::string bytes = encode_application_report(report);
     EXPECT_EQ(*decode_application_report(bytes), report);
     for (std::size_t size = 0; size < bytes.size(); ++size)

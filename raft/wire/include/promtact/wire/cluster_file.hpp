@@ -53,7 +53,7 @@ struct ClusterFile {
     std::uint32_t connections_max = 16'384;
     bool insecure = false;         // allow plain TCP beyond loopback
     std::optional<TlsFiles> tls{}; // the CA, and the certificate and key that clients use
-    /// With TLS, the common names of the certificates that may administer. Empty: every client.
+    /// With TLS, the common names of the certificates that may administer, besides the members'.
     std::vector<std::string> admins{};
     /// Founding is over: no node starts from an empty directory except to join, and founders may
     /// leave the file if cluster_id is set.
