@@ -17,7 +17,8 @@ namespace {
 constexpr std::uint64_t cheap_image_bytes = 256 << 10;
 /// Of fingerprints for each peer, and of our own images. Only cheap ones come that fast.
 constexpr std::size_t checks_kept = 64;
-/// A class that serialises 100 MB/s then spends 1 % of its time on routine checks.
+/// A class that serialises 100 MB/s then spends 1 % of its time on routine checks, and 10 %
+/// during an upgrade.
 constexpr std::chrono::nanoseconds pause_per_byte{1000};
 constexpr std::chrono::nanoseconds patience_per_byte{100};
 
@@ -140,8 +141,8 @@ void StateCheck::announce_if_due() {
     if (round_ || due_ != 0) return;
     const Time waited = parts_.host.now() - announced_at_;
     const Time pause = pause_per_byte * static_cast<std::int64_t>(machine().used_bytes());
-    const bool routine =
-        waited >= 2 * election_timeout_ + pause && machine().digest() != announced_digest_;
+    const bool routine = waited >= 2 * election_timeout_ + (builds_differ() ? pause / 10 : pause) &&
+                         machine().digest() != announced_digest_;
     const bool asked = (wanted_ || peer_wants_) && (is_cheap() || waited >= pause / 10);
     if ((!routine && !asked) || machine().capture() != HostedMachine::Capture::done || !can_check())
         return;

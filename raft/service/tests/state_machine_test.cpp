@@ -69,7 +69,7 @@ class Tape {
         return controls_->padded ? text_ + std::string(padding_bytes, ' ') : text_;
     }
     void restore(std::string_view snapshot) {
-        controls_->restore.pass();
+        if (!snapshot.empty()) controls_->restore.pass(); // not the empty one of an early stop
         if (controls_->restore_throws) throw std::runtime_error("cannot parse");
         text_ = snapshot.substr(0, snapshot.size() - (controls_->padded ? padding_bytes : 0));
     }
