@@ -222,7 +222,7 @@ time.sleep(600)
     for (const std::string& name : names)
         if (name.starts_with("key-")) std::filesystem::remove(directory.path() / name);
     // The cut comes before the first write, which leaves the run vacuous.
-    expect(words, 1, {"were read back through 2 of 2 nodes\n", "\nverdict: vacuous"});
+    expect(words, 1, {"were read back through 2 of 2 nodes\n", "verdict: vacuous"});
 }
 
 // Node 2 has an idle connection to node 1, which loses power at step 0.
