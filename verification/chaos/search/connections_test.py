@@ -5,6 +5,7 @@ import json
 import os
 import pathlib
 import random
+import re
 import shlex
 import shutil
 import sys
@@ -206,6 +207,21 @@ class Connections(Case):
                     assert call(connect("{host}"), 7) == reply(7) and not was_reset.is_set()
                     assert b"SEND 5000\\n" in served
                     """)
+
+    def test_each_request_of_a_loop_has_its_reply_withheld_and_the_total_stays(self):
+        script = """if 1:
+            serve("127.0.0.1")
+            for _ in range(4):
+                client = connect("127.0.0.1")
+                client.settimeout(1)
+                try:
+                    call(client, 2)
+                except socket.timeout:
+                    pass
+            """
+        output = self.ask("--loopback --search --weights lost-reply,no-reply", script, 0)
+        self.assertEqual(set(re.findall(r"run \d+/(\d+),", output)), {"8"})
+        self.assertRegex(output, r"no-reply +pass .* survived 4 of 4\n")
 
     def test_marks_spare_the_fixtures_and_a_careful_client_passes(self):
         script = f"""if 1:

@@ -65,8 +65,8 @@ void TrafficPoints::add_points(
         if (round == 0 && cut == Cut::half)
             stage = withholds_reply(mode) ? Stage::timeouts : Stage::each_shape;
         if (std::exchange(first, false)) stage = std::min(stage, Stage::each_request);
-        // Each of these takes as long as the client's timeout.
-        if (withholds_reply(mode) && round > 1 && stage == Stage::rest) return;
+        // Each of these takes as long as the client's timeout, so it comes last.
+        const bool slow = withholds_reply(mode) && round > 1 && stage == Stage::rest;
         // The shards must agree, although each has seen other runs.
         const std::uint64_t index = std::accumulate(
             request.command.begin(), request.command.end(),
@@ -75,7 +75,7 @@ void TrafficPoints::add_points(
         all[{{request.command, request.occurrence}, mode, cut}] = {
             {mode, request.occurrence, static_cast<std::uint32_t>(bytes), request.command,
              after_begin_},
-            {stage, round, request.number}};
+            {stage, slow ? SIZE_MAX : round, request.number}};
     };
     // A lost reply comes first, since a retry then repeats a request that has run.
     const std::uint64_t reply = std::min<std::uint64_t>(request.reply_bytes, 1'000'000'000);
