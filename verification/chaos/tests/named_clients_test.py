@@ -81,6 +81,25 @@ class NamedClients(Case):
         self.assertEqual(copies, {"saved.json": 0, "search/runs/1.json": 0})
 
     @needs("redis-server")
+    def test_a_search_kills_the_leader_or_says_that_none_was_reported(self):
+        def search(flags, **client):
+            command = ("redis-server --bind {address} --protected-mode no --dir {data} "
+                       "--appendonly yes --appendfsync always --repl-diskless-sync-delay 0")
+            (self.home / "s.json").write_text(json.dumps({
+                "seed": 1, "nodes": 2, "tick": "100ms", "steps": 10, "workload": {"type": "set"},
+                "cluster": {
+                    "command": command.split(), "ready": {"port": 6379},
+                    "overrides": [{"nodes": 1, "args": ["--replicaof", "192.0.2.2", "6379"]}],
+                    "client": {"name": "redis", "minOperations": 20, "timeout": "3s", **client}}}))
+            words = "chaos -c s.json --yes-really --search --weights crash --runs 1 --faults 1"
+            return self.finish(self.start(*words.split(), "--longest-run", "2s", *flags), 0)
+
+        output = search([])
+        self.assertRegex(output, r"(?s)run 1/\d+, [^\n]*pass; crash 2\b.*kill the leader +pass")
+        self.assertNotIn("no leader was reported", output)
+        self.assertIn("no leader was reported", search(["--no-checklist"], status=False))
+
+    @needs("redis-server")
     def test_redis_has_registers_and_a_counter(self):
         for workload in ({"type": "register", "deletes": 100000}, {"type": "counter"}):
             self.verdict("redis", {"db": redis()}, 0, workload=workload)
