@@ -26,6 +26,14 @@ HostUse HostUse::now(const SystemRoots& roots) {
     return use;
 }
 
+// Servers that keep their data elsewhere may share a device, which no overlay covers.
+std::uint32_t jobs_at_start(std::uint32_t asked, bool own_data) {
+    if (asked > 0) return asked;
+    constexpr JobCost cluster{
+        .memory_mib = 512, .descriptors = 192, .descriptors_per_mount = 4, .jobs_max = 8};
+    return own_data ? static_cast<std::uint32_t>(jobs_within_limits(cluster)) : 1;
+}
+
 // A starved cluster fails in other ways, so a quarter of the CPU time stays free. The memory is
 // sampled when one run has just ended, so it needs a wide margin.
 std::uint32_t jobs_that_fit(std::uint32_t jobs, const HostUse& before, const HostUse& after) {

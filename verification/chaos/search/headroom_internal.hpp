@@ -19,6 +19,9 @@ struct HostUse {
     static HostUse now(const SystemRoots& roots = {});
 };
 
+/// How many runs a search starts at once. `asked` is the value of --jobs, or 0 for the default.
+std::uint32_t jobs_at_start(std::uint32_t asked, bool own_data);
+
 /// How many runs fit, up to twice the `jobs` that ran between the two samples.
 /// `after` has the least memory that was available meanwhile.
 std::uint32_t jobs_that_fit(std::uint32_t jobs, const HostUse& before, const HostUse& after);

@@ -10,7 +10,6 @@
 
 #include <promtact/base/atomic_file.hpp>
 #include <promtact/base/counted.hpp>
-#include <promtact/base/job_limits.hpp>
 #include <promtact/base/numbers.hpp>
 #include <promtact/base/private_files.hpp>
 #include <promtact/base/private_outputs.hpp>
@@ -33,14 +32,6 @@ namespace {
 constexpr std::size_t failures_max = 16;
 // After a checklist that has used up the time. The guide's second run is its first calm one.
 constexpr std::uint64_t random_runs_min = 2;
-
-// Servers that keep their data elsewhere may share a device, which no overlay covers.
-std::uint32_t jobs_for(const SearchOptions& options, const ScenarioFile& file) {
-    if (options.jobs > 0) return options.jobs;
-    constexpr JobCost cluster{
-        .memory_mib = 512, .descriptors = 192, .descriptors_per_mount = 4, .jobs_max = 8};
-    return file.has_own_data() ? static_cast<std::uint32_t>(jobs_within_limits(cluster)) : 1;
-}
 
 bool has_wrong_history(const Report& report) {
     return report.analysis.verdict == lin::Verdict::violation || !report.lost_writes.empty();
@@ -65,7 +56,8 @@ class Searcher {
         TrafficPoints& points, std::vector<AcceptEntry> entries, SearchReport begun)
         : options_(options), file_(file), kinds_(std::move(kinds)), points_(points),
           guide_(file, kinds_, options),
-          trials_(options, jobs_for(options, file), std::move(entries)), report_(std::move(begun)) {
+          trials_(options, jobs_at_start(options.jobs, file.has_own_data()), std::move(entries)),
+          report_(std::move(begun)) {
         report_.name = file.plan().scenario.name;
         report_.node_names = node_names_of(file.plan());
         report_.jobs = trials_.jobs();

@@ -275,6 +275,38 @@ void write_findings(JsonWriter& json, const SearchReport& report) {
     write_failure(json, *report.failure);
 }
 
+void write_runs(JsonWriter& json, const SearchReport& report) {
+    json.array("runs");
+    for (const SearchRun& run : report.runs) {
+        json.object_item();
+        json.field("seed", format_seed(run.seed));
+        json.field("verdict", to_string(run.verdict));
+        if (!run.reason.empty()) json.field("reason", run.reason);
+        json.strings("faults", run.faults);
+        write_outage(json, run.outage, run.gap);
+        json.literals("schedule", run.schedule);
+        if (!run.kept.empty()) json.field("kept", run.kept.string());
+        json.field("number", run.number);
+        json.field("end_ns", run.end_ns);
+        json.field("new_behaviours", run.new_behaviours);
+        if (!run.origin.empty()) json.field("origin", run.origin);
+        json.literals("actions", run.actions);
+        json.field("strategy", strategy_name(run.strategy));
+        json.field("steps", run.steps);
+        if (run.await_requests > 0) json.field("await_requests", run.await_requests);
+        json.strings("symptoms", run.symptoms);
+        write_phases(json, run.phases);
+        if (!run.target.empty()) {
+            json.strings("targets", run.targets);
+            json.field("target", run.target);
+            json.field_bool("target_fired", run.target_fired);
+            json.field_bool("target_at_startup", run.target_at_startup);
+        }
+        json.end();
+    }
+    json.end();
+}
+
 } // namespace
 
 std::string to_text(const SearchReport& report) {
@@ -339,35 +371,7 @@ std::string to_json(const SearchReport& report, const SearchOptions& options) {
         json.end();
     }
     json.end();
-    json.array("runs");
-    for (const SearchRun& run : report.runs) {
-        json.object_item();
-        json.field("seed", format_seed(run.seed));
-        json.field("verdict", to_string(run.verdict));
-        if (!run.reason.empty()) json.field("reason", run.reason);
-        json.strings("faults", run.faults);
-        write_outage(json, run.outage, run.gap);
-        json.literals("schedule", run.schedule);
-        if (!run.kept.empty()) json.field("kept", run.kept.string());
-        json.field("number", run.number);
-        json.field("end_ns", run.end_ns);
-        json.field("new_behaviours", run.new_behaviours);
-        if (!run.origin.empty()) json.field("origin", run.origin);
-        json.literals("actions", run.actions);
-        json.field("strategy", strategy_name(run.strategy));
-        json.field("steps", run.steps);
-        if (run.await_requests > 0) json.field("await_requests", run.await_requests);
-        json.strings("symptoms", run.symptoms);
-        write_phases(json, run.phases);
-        if (!run.target.empty()) {
-            json.strings("targets", run.targets);
-            json.field("target", run.target);
-            json.field_bool("target_fired", run.target_fired);
-            json.field_bool("target_at_startup", run.target_at_startup);
-        }
-        json.end();
-    }
-    json.end();
+    write_runs(json, report);
     write_findings(json, report);
     return json.finish();
 }
