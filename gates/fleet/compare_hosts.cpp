@@ -75,7 +75,9 @@ void doubt_shared_machines(std::vector<FleetHost>& hosts) {
             host->verdict->failed_gates.push_back(
                 {"same_machine",
                  {Fitness::unknown, "its results are from the same machine as those of " +
-                                        other->name + "; run the gates on each of them"}});
+                                        other->name +
+                                        "; run the gates on each of them, or remove the old "
+                                        "name's folder if the host was renamed"}});
         }
     }
 }

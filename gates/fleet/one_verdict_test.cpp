@@ -162,6 +162,26 @@ TEST_F(OneVerdict, AnUndecidedRunIsReportedButTakesNoPassAway) {
     EXPECT_THAT(served().reason, HasSubstr("warning: Path to mistyped: no answer"));
 }
 
+TEST_F(OneVerdict, ARunThatReachedNoPeerLeavesItsPathsOpenUntilTheNextOne) {
+    run_disk();
+    settings_.peers = {"db2:7420"};
+    run({ended("peer_network", Verdict::error)});
+    EXPECT_TRUE(served().qualified);
+    EXPECT_THAT(served().reason, HasSubstr("warning: Path to db2: no answer"));
+    EXPECT_EQ(summary().overall().answer, Fitness::unknown);
+    run({network_with({{"db2"}})});
+    expect_everywhere(Fitness::yes);
+    run({ended("peer_network", Verdict::error)});
+    expect_stored(Fitness::yes);
+}
+
+TEST_F(OneVerdict, APassWithoutTheSnapshotCheckNamesNoSafeSize) {
+    run_disk();
+    const Qualification larger = served({.snapshot_bytes = 1 << 30});
+    EXPECT_TRUE(larger.undecided);
+    EXPECT_THAT(larger.reason, ::testing::Not(HasSubstr("for snapshots of up to")));
+}
+
 TEST_F(OneVerdict, ANewSetupMakesAPassOutOfDateButANewDeviceNameDoesNot) {
     const Place now = place_;
     for (std::string Place::*field :

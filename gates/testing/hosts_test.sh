@@ -194,6 +194,7 @@ END
     trap 'kill $!; wait; cd /; umount -l "$work"; rmdir "$work"' EXIT
     until [[ -s listener ]]; do kill -0 $! && sleep 0.05 || exit 1; done
     expect 1 "the address is this host's own" promtact gates --network-only --peer 192.0.2.2
+    expect 77 '0 of 1 .*to 192.0.2.2: ' promtact gates summary state/promtact/hosts
     ;;
   Twins)
     [[ -f /etc/machine-id ]] || skip /etc/machine-id

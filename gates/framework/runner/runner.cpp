@@ -480,6 +480,8 @@ Result<RunOutcome> run_gates(const RunnerConfig& config, RunnerObserver& observe
     outcome.storage = inspect_storage(nearest_existing(outcome.directory));
     outcome.settings = {config.options.duration, config.options.sample, config.options.bulk_io,
                         config.waived,           config.command,        config.path_command};
+    for (const Peer& peer : config.options.peers)
+        outcome.settings.peers.push_back(peer.address);
     const bool continuing = !config.continued.empty();
     if (continuing) PROMTACT_TRY(resume(config, plan, local_origin(outcome.directory), outcome));
     const fs::path hosts = continuing ? config.continued.parent_path().parent_path() : config.hosts;

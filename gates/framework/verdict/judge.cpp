@@ -107,7 +107,7 @@ void take_host(const HostFindings& findings, const RunOutcome& outcome, RunSumma
     if (writes || findings.of(Kind::log).record) summary.answer = Fitness::unknown;
 }
 
-std::vector<PathAnswer> path_answers(const HostFindings& findings) {
+std::vector<PathAnswer> path_answers(const HostFindings& findings, const RunSettings& settings) {
     const auto& record = findings.of(Kind::paths).record;
     if (!record) return {};
     const auto changed_bytes = [](const Check& row) {
@@ -119,6 +119,9 @@ std::vector<PathAnswer> path_answers(const HostFindings& findings) {
             {listener_of(peer.address), findings.paths[answers.size()].fitness.answer,
              std::ranges::any_of(path_checks({&peer, 1}), changed_bytes)});
     }
+    if (!answers.empty()) return answers;
+    for (const std::string& address : settings.peers)
+        answers.push_back({listener_of(address), Fitness::unknown});
     return answers;
 }
 
@@ -144,7 +147,7 @@ Judgement judge_run(const RunOutcome& outcome) {
     std::ranges::sort(summary.checks);
     if (const auto& cut = findings.of(GateRole::Kind::power_cut).record)
         summary.power_cut = cut->verdict == Verdict::pass ? Fitness::yes : Fitness::no;
-    summary.paths = run_judging::path_answers(findings);
+    summary.paths = run_judging::path_answers(findings, settings);
     summary.command = settings.command;
     if (!summary.paths.empty()) summary.path_command = settings.path_command;
     verdict.qualified_for_safe_size =

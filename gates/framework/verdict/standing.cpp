@@ -114,8 +114,10 @@ HostVerdict chosen_host(const Choice& choice, const Place& now, const Profile& a
     } else if (run == choice.smaller) {
         if (verdict.disk.answer == Fitness::yes)
             as_undecided(verdict, named(*run) + " was for " + run->profile.text());
-        verdict.safe_snapshot_bytes = run->snapshot_bytes;
-        verdict.qualified_for_safe_size = true;
+        // A run that wrote no snapshot has measured no size.
+        verdict.qualified_for_safe_size =
+            run->load.bulk != Bulk::none || verdict.safe_snapshot_bytes > 0;
+        verdict.safe_snapshot_bytes = verdict.qualified_for_safe_size ? run->snapshot_bytes : 0;
     } else if (const std::string reason = why_no_answer(*run, now, asked); !reason.empty()) {
         as_undecided(verdict, reason);
         verdict.advice = run->profile == asked ? "repeat " + run->command : "";
@@ -162,7 +164,9 @@ void add_paths(HostVerdict& verdict, std::span<const ChosenPath> chosen, const P
     std::vector<PathVerdict> decided;
     for (const auto& [listener, run, answer] : chosen) {
         const HostVerdict measured = load(*run, answer);
-        PathVerdict path{.address = listener, .fitness = measured.disk};
+        PathVerdict path{
+            .address = listener,
+            .fitness = is_damaged(measured) ? measured.disk : measured.network};
         for (const PathVerdict& one : measured.paths)
             if (listener_of(one.address) == listener) path = one;
         verdict.paths.push_back(path);
@@ -179,6 +183,7 @@ void add_paths(HostVerdict& verdict, std::span<const ChosenPath> chosen, const P
             row.result = CheckResult::warning;
             row.value = "no answer";
         }
+        if (answer == Fitness::no) row.value = "failed in an earlier run";
         if (answer == Fitness::no && verdict.advice.empty())
             verdict.advice = how_to_replace(*run, run->path_command);
         verdict.add(std::move(row));

@@ -69,6 +69,7 @@ struct RunSettings {
     std::vector<std::string> waived{};
     std::string command{};
     std::string path_command{};
+    std::vector<std::string> peers{}; // their addresses, which no result has if none answered
 };
 
 struct RunOutcome {
