@@ -345,6 +345,12 @@ std::string open_checks_text(const gates::RunOutcome& outcome, const SummaryOpti
     }
     for (const std::string& id : outcome.settings.waived)
         waivable.erase(id); // it failed in an earlier run
+    // No waiver passes a path that is not known to be intact.
+    const bool doubtful = std::ranges::any_of(verdict.checks, [](const gates::Check& row) {
+        return row.id == "peer_integrity" && row.result >= gates::CheckResult::unknown;
+    });
+    for (const gates::Check& row : verdict.checks)
+        if (doubtful && row.id.starts_with("peer_")) waivable.erase(row.id);
     std::string flags;
     for (const std::string& id : waivable)
         flags += " --waive " + printable(id);

@@ -161,14 +161,18 @@ PathVerdict path_of(const PeerSummary& peer) {
     return path;
 }
 
-// A path passes if every check that it failed is waived.
+// A path passes if every check that it failed is waived, and the others have an answer.
 PathVerdict path_after_waivers(const PeerSummary& peer, std::span<const std::string> waived) {
     PathVerdict path = path_of(peer);
     if (peer.verdict != Verdict::fail) return path;
-    for (Check& row : path_checks({&peer, 1}))
-        if (row.result >= CheckResult::unknown && !waive(row, waived)) return path;
+    Assessment rest{Fitness::yes, ""};
+    for (Check& row : path_checks({&peer, 1})) {
+        if (row.result < CheckResult::unknown || waive(row, waived)) continue;
+        if (row.result == CheckResult::fail) return path;
+        rest = {Fitness::unknown, "no TCP stream was checked for altered data"};
+    }
     path.warnings.push_back("waived: " + peer.reason);
-    path.fitness = {Fitness::yes, ""};
+    path.fitness = rest;
     return path;
 }
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <algorithm>
+#include <map>
 #include <string>
 #include <vector>
 
@@ -8,6 +9,7 @@
 
 #include <promtact/base/choice.hpp>
 #include <promtact/gates/host_verdict.hpp>
+#include <promtact/gates/network_summary.hpp>
 #include <promtact/gates/origin.hpp>
 #include <promtact/gates/report.hpp>
 
@@ -215,6 +217,24 @@ TEST(HostVerdict, AWaiverCoversOnlyItsCheckAndNoLostData) {
     const RunOutcome lossy = run_with(ms, {network_with({{"a", Verdict::fail, ms, 50'000}})});
     EXPECT_EQ(with(lossy, {"peer_loss"}).overall().answer, Fitness::yes);
     EXPECT_EQ(with(lossy, {"peer_mtu"}).overall().answer, Fitness::no);
+}
+
+TEST(HostVerdict, NoWaiverPassesAPathWhoseStreamsWereNotVerified) {
+    const auto answer = [](std::uint64_t rate_back, std::vector<std::string> waived) {
+        GateRecord network = network_with({{"a", Verdict::fail, ms, 50'000}});
+        for (const auto& [name, value] : std::map<std::string, std::uint64_t>{
+                 {"_altered_tcp_out", 0},
+                 {"_throughput_out", 1'000'000'000},
+                 {"_throughput_back", rate_back}})
+            network.measurements.push_back({peer_label(0) + name, "", "made up", Scalar{value}});
+        RunOutcome run = run_with(ms, {network});
+        run.settings.waived = std::move(waived);
+        return host_verdict(run).network.answer;
+    };
+    EXPECT_EQ(answer(1'000'000'000, {"peer_loss"}), Fitness::yes);
+    EXPECT_EQ(answer(0, {}), Fitness::no);
+    EXPECT_EQ(answer(0, {"peer_loss"}), Fitness::unknown);
+    EXPECT_EQ(answer(0, {"peer_loss", "peer_integrity"}), Fitness::unknown);
 }
 
 TEST(HostVerdict, DiagnosesGiveOneRemedyPerCauseAndQualifyNoHost) {

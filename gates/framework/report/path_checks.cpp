@@ -31,10 +31,14 @@ CheckResult graded(bool fails, bool warns) {
     return fails ? CheckResult::fail : warns ? CheckResult::warning : CheckResult::pass;
 }
 
+// Without a stream in each direction, a path has carried too little to be called intact.
+bool is_verified(const PeerSummary& peer) {
+    return peer.altered && (peer.altered->any() ||
+                            std::min(peer.bits_per_second_out, peer.bits_per_second_back) > 0);
+}
+
 void add_damage_rows(const PeerSummary& peer, std::vector<Row>& rows) {
-    const std::optional<Altered>& altered = peer.altered;
-    // A path that was not measured to its end has carried too little to pass.
-    if (altered && (altered->any() || peer.mtu > 0)) {
+    if (const std::optional<Altered>& altered = peer.altered; altered && is_verified(peer)) {
         rows.push_back(
             {{"peer_integrity", "Altered data", altered->any() ? altered->text() : "none", "none",
               graded(altered->any(), false), altered_remedy}});
@@ -255,6 +259,11 @@ std::vector<Row> shown_rows(const PeerSummary& peer) {
             {{"peer_path", "Path to " + peer.address, failed ? "broken" : "no answer", "usable",
               failed ? CheckResult::fail : CheckResult::unknown,
               failed ? check_links : "correct that, and measure again with --peer", peer.reason}});
+    } else if (peer.verdict == Verdict::fail && peer.altered && !is_verified(peer)) {
+        // This row cannot be waived, so a waiver of the failed check does not pass the path.
+        rows.push_back(
+            {{"peer_integrity", "Altered data, " + peer.address, "not measured", "none",
+              CheckResult::unknown, "repair the failed check, so that both TCP streams can run"}});
     } else if (peer.verdict == Verdict::pass && peer.tcp.exchange_ns.count() == 0) {
         rows.push_back(
             {{.id = "peer_tcp_delayed",
