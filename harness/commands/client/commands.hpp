@@ -54,7 +54,7 @@ int report(std::string_view command, const Error& error);
 void print(std::string_view text);
 
 /// Prints one row per member. Errors, after printing: not_found if no member answers; busy if
-/// there is no leader with a quorum
+/// no leader is ready
 Result<void> print_status(const client::Options& options, bool json);
 /// Prints the membership as the leader sees it, or without a leader as the freshest member does.
 Result<void> print_members(const client::Options& options, bool json);

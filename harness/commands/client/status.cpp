@@ -104,7 +104,7 @@ struct Survey {
         PROMTACT_TRY(consistency());
         if (!one_leader) return one_leader;
         if (best.id == 0) return *rows.front().error;
-        if (!best.ready) return Error{Errc::busy, 0, "the cluster has no leader with a quorum"};
+        if (!best.ready) return Error{Errc::busy, 0, "the cluster has no leader that is ready"};
         return {};
     }
 };

@@ -74,7 +74,7 @@ Error founding_is_over(const wire::NodeConfig& node) {
     return {
         Errc::refused, 0,
         "data directory " + node.data_dir + R"( holds no data, and the cluster is "founded"; )" +
-            "if its disk was lost, remove member " + std::to_string(node.id) +
+            "mount its volume or, if its disk was lost, remove member " + std::to_string(node.id) +
             R"( and add one with a new id and "join": true)"};
 }
 

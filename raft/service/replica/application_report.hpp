@@ -15,11 +15,11 @@ namespace promtact::service {
 
 /// What a member has found its application's state to be at one index.
 struct StateFingerprint {
-    raft::Index index = 0; // 0: none yet
+    raft::Index index = 0;   // 0: none yet
     std::uint64_t hash = 0;  // see Inspection::fingerprint
     std::uint64_t exact = 0; // see Inspection::exact
-    bool trusted = false; // see ProgramWatch
-    bool passed = false;  // it has been compared with a quorum's, and stands
+    bool trusted = false;    // see ProgramWatch
+    bool passed = false;     // it has been compared with a quorum's, and stands
     friend bool operator==(const StateFingerprint&, const StateFingerprint&) = default;
 };
 

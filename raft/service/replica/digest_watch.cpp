@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <cstddef>
-#include <utility>
 
 #include <promtact/base/log.hpp>
 #include <promtact/raft/quorum.hpp>
@@ -14,6 +13,9 @@ namespace {
 
 /// A member that lags further still compares the reports of the others when it gets there.
 constexpr std::size_t digests_max = 65'536;
+/// A member that lags answers an application's queries only where it has a report to compare with,
+/// so it keeps many. Beyond this number they thin out.
+constexpr std::size_t pending_max = 1024;
 
 } // namespace
 
@@ -26,9 +28,11 @@ void DigestWatch::record(raft::Index index, std::uint64_t digest) {
 }
 
 void DigestWatch::hear(raft::NodeId member, const wire::Report& report) {
-    Peer& peer = peers_[member];
-    if (!peer.oldest) peer.oldest = std::exchange(peer.newest, std::nullopt);
-    (peer.oldest ? peer.newest : peer.oldest) = Heard{report.applied, report.digest};
+    std::deque<Heard>& pending = peers_[member].pending;
+    if (pending.size() == pending_max) pending.pop_back();
+    while (!pending.empty() && pending.back().applied >= report.applied)
+        pending.pop_back();
+    pending.push_back({report.applied, report.digest});
 }
 
 void DigestWatch::note_process(raft::NodeId member, std::uint64_t process) {
@@ -47,9 +51,7 @@ raft::Index DigestWatch::confirmed(const raft::Configuration& members, raft::Nod
     return index;
 }
 
-void DigestWatch::settle(raft::NodeId member, Peer& peer, std::optional<Heard>& heard) {
-    if (!heard || heard->applied > last_) return;
-    const Heard report = *std::exchange(heard, std::nullopt);
+void DigestWatch::settle(raft::NodeId member, Peer& peer, const Heard& report) {
     const std::uint64_t age = last_ - report.applied;
     // A peer that replays its log after a restart says nothing new.
     if (age >= digests_.size() || report.applied < std::max(peer.agrees_at, peer.differs_at))
@@ -68,8 +70,9 @@ void DigestWatch::settle(raft::NodeId member, Peer& peer, std::optional<Heard>& 
 void DigestWatch::compare(const raft::Configuration& members, raft::NodeId self) {
     differs_at_ = 0;
     for (auto& [member, peer] : peers_) {
-        settle(member, peer, peer.oldest);
-        settle(member, peer, peer.newest);
+        for (auto& pending = peer.pending; !pending.empty() && pending.front().applied <= last_;
+             pending.pop_front())
+            settle(member, peer, pending.front());
         if (members.is_voter(member)) differs_at_ = std::max(differs_at_, peer.differs_at);
     }
     const auto may_agree = [this](raft::NodeId voter) {

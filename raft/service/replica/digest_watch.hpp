@@ -9,7 +9,6 @@
 #include <cstdint>
 #include <deque>
 #include <map>
-#include <optional>
 #include <vector>
 
 #include <promtact/raft/configuration.hpp>
@@ -52,15 +51,13 @@ class DigestWatch {
     };
     struct Peer {
         std::uint64_t process = 0;
-        // Without the oldest, a member that always lags would never compare.
-        std::optional<Heard> oldest{};
-        std::optional<Heard> newest{};
-        raft::Index agrees_at = 0;  // the latest match
-        raft::Index differs_at = 0; // the first mismatch after it, or 0
+        std::deque<Heard> pending{}; // not compared yet, by rising index
+        raft::Index agrees_at = 0;   // the latest match
+        raft::Index differs_at = 0;  // the first mismatch after it, or 0
         raft::Index confirmed = 0;
     };
 
-    void settle(raft::NodeId member, Peer& peer, std::optional<Heard>& heard);
+    void settle(raft::NodeId member, Peer& peer, const Heard& report);
 
     std::deque<std::uint64_t> digests_{}; // of consecutive indexes
     raft::Index last_ = 0;

@@ -44,7 +44,10 @@ Result<std::string> Replica::check_machine(const wire::Hello& hello) const {
 Error Replica::stop_as_wiped(const std::string& witness) {
     Identity ours = directory_.identity();
     const std::string why = "was wiped: " + witness + " knew " + member_name(ours.member) +
-                            " with other data; remove this member and add one with a new id";
+                            " with other data; mount or put back that data, or remove this "
+                            "member and add one with a new id. If a majority is lost for good, "
+                            "run `backup create -data-dir` on each survivor, and `backup restore` "
+                            "the latest";
     ours.refusal = why;
     if (core_.term() == 0) stop_on(directory_.save_identity(ours));
     stop_on(refusal("data directory " + directory_.path() + " " + why));

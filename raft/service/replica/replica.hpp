@@ -150,7 +150,7 @@ class Replica final : public Node {
     Result<void> start_application(const raft::Recovered& recovered, ReplyRecord record);
     // These require replies_.
     Result<void> hear_application(raft::NodeId member, const wire::Report& report);
-    void send_brief(raft::NodeId to, ApplicationReport application);
+    void send_brief(raft::NodeId to, ApplicationReport application, bool urgent);
     void send_digests();
     void confirm_replies();
     void check_state();

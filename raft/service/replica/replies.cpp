@@ -35,7 +35,7 @@ Result<void> Replica::start_application(const raft::Recovered& recovered, ReplyR
     }
     program_.emplace(directory_, options_.machine, recovered).save();
     const auto send = [this](raft::NodeId to, const ApplicationReport& report) {
-        send_brief(to, report);
+        send_brief(to, report, true);
     };
     check_.emplace(
         StateCheck::Parts{host_, network_, core_, state_, snapshots_, *program_, send},
@@ -55,8 +55,8 @@ Result<void> Replica::hear_application(raft::NodeId member, const wire::Report& 
     return {};
 }
 
-void Replica::send_brief(raft::NodeId to, ApplicationReport application) {
-    wire::Bytes* out = brief_readers_.contains(to) ? network_.peer_buffer(to, true) : nullptr;
+void Replica::send_brief(raft::NodeId to, ApplicationReport application, bool urgent) {
+    wire::Bytes* out = brief_readers_.contains(to) ? network_.peer_buffer(to, urgent) : nullptr;
     if (out == nullptr) return;
     application.confirmed = replies_->confirmed();
     wire::encode(
@@ -68,20 +68,22 @@ void Replica::send_brief(raft::NodeId to, ApplicationReport application) {
 }
 
 /// Followers report to the leader, which passes on what a quorum has confirmed. Among 3 voters, a
-/// follower and the leader are a quorum already.
+/// follower and the leader are a quorum already. No command waits for the leader's own digest, so
+/// that travels with the next message.
 void Replica::send_digests() {
     const raft::Index applied = state_.machine->applied();
     const bool new_digest = std::exchange(reported_, applied) != applied;
     const bool newly_confirmed =
         std::exchange(reported_confirmed_, replies_->confirmed()) != replies_->confirmed();
     if (!leads()) {
-        if (new_digest) send_brief(core_.leader(), {});
+        if (new_digest) send_brief(core_.leader(), {}, true);
         return;
     }
     const raft::Configuration& members = core_.configuration();
     for (const raft::NodeId id : brief_readers_) {
         const bool needs_us = members.voters.size() > 3 || !members.is_voter(id);
-        if (new_digest || (newly_confirmed && needs_us)) send_brief(id, {});
+        const bool urgent = newly_confirmed && needs_us;
+        if (new_digest || urgent) send_brief(id, {}, urgent);
     }
 }
 
@@ -134,6 +136,7 @@ void Replica::respond_once_confirmed(const Caller& caller, wire::Response respon
         return respond(caller, std::move(response));
     withheld_bytes_ += response.value.size();
     withheld_.push_back({caller, std::move(response)});
+    if (!leads() && !abstains()) reads_.ask_for_round(); // its answer brings the leader's digest
 }
 
 void Replica::release_responses() {

@@ -3,6 +3,7 @@
 #include <filesystem>
 
 #include "fixture_internal.hpp"
+#include "replica/digest_watch.hpp"
 
 namespace promtact::service {
 namespace divergence_test {
@@ -78,6 +79,22 @@ TEST_F(ServiceDivergence, EqualReplicasAreComparedUnderLoad) {
     }));
     const std::scoped_lock lock(mutex);
     EXPECT_THAT(log, ::testing::Not(HasSubstr("digests differ")));
+}
+
+TEST(ServiceDigests, AMemberThatLagsIsConfirmedAsItCatchesUp) {
+    const raft::Configuration members =
+        raft::make_configuration(std::vector<raft::NodeId>{1, 2, 3});
+    for (const raft::Index speed : {2U, 5U}) {
+        DigestWatch watch;
+        raft::Index reported = 0;
+        for (raft::Index own = 1; own <= 20'000; ++own) {
+            for (; reported < speed * own; ++reported)
+                watch.hear(1, {.applied = reported + 1, .digest = ~(reported + 1)});
+            watch.record(own, ~own);
+            watch.compare(members, 3);
+            ASSERT_LE(own - watch.confirmed(members, 3), own <= 1000 ? 0 : own / 8) << own;
+        }
+    }
 }
 
 } // namespace divergence_test

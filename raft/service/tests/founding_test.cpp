@@ -45,7 +45,9 @@ struct ServiceFounding : Service {
 TEST_F(ServiceFounding, AWipedFounderAsksTheOtherNodesAndRemembersTheAnswer) {
     outgrow_founder();
     start(1);
-    EXPECT_THAT(exit_of(1).context, HasSubstr("was wiped"));
+    const std::string refusal = exit_of(1).context;
+    for (const char* part : {"was wiped", "mount or put back", "new id", "`backup restore`"})
+        EXPECT_THAT(refusal, HasSubstr(part));
     EXPECT_EQ(user().get("owner").value, "first");
     stop(2);
     stop(3);

@@ -344,7 +344,8 @@ TEST_F(ServiceUpgrades, NoReplyWaitsForItsRecord) {
 }
 
 TEST(ServiceApplicationReport, RoundTripsAndRefusesEveryTruncation) {
-    const ApplicationReport report{7, 3, 2, true, 9, {8, 77, 78, true, false}, {8, true, 1, 5, "abc"}};
+    const ApplicationReport report{
+        7, 3, 2, true, 9, {8, 77, 78, true, false}, {8, true, 1, 5, "abc"}};
     const std::string bytes = encode_application_report(report);
     EXPECT_EQ(*decode_application_report(bytes), report);
     for (std::size_t size = 0; size < bytes.size(); ++size)
