@@ -319,7 +319,8 @@ void StateCheck::note_repair() {
                               std::to_string(round_->index);
     const bool newer = peers_.at(round_->source).build != parts_.program.record().build &&
                        since_of(round_->source) < since_of(parts_.core.id());
-    if (own_.trusted && newer) {
+    // A difference at the first check may come from the snapshot of an earlier build.
+    if (ever_passed_ && newer) {
         drift_ = found + ", although the replies agree; start it with the program of " + member +
                  ", and upgrade no further member";
     }

@@ -198,7 +198,7 @@ TEST_F(ServiceUpgrades, AChangeThatShowsInNoReplyShowsInNoQueryAndIsReported) {
     launch(3);
     sell("10");
     restart(3, with_fee);
-    ASSERT_TRUE(all_ready());
+    expect_left("90", 3);
     sell("20");
     expect_left("70", 3);
     EXPECT_EQ(status(3).role, "diverged");
@@ -211,6 +211,22 @@ TEST_F(ServiceUpgrades, AChangeThatShowsInNoReplyShowsInNoQueryAndIsReported) {
     sell("1");
     expect_left("39", 3);
     EXPECT_TRUE(eventually([&] { return status(3).ready; }));
+}
+
+TEST_F(ServiceUpgrades, ACorrectBuildIsNotBlamedForTheStateThatItInherits) {
+    launch(3);
+    restart(3, with_fee);
+    expect_left("100", 3);
+    kill({3}, sell("20"));
+    stop(1);
+    stop(2);
+    restart(3, with_fee); // alone, so that its clean stop saves a state that nobody has checked
+    restart(3, compatible);
+    restart(1, earlier);
+    restart(2, earlier);
+    expect_left("80", 3);
+    EXPECT_NE(status(3).role, "diverged");
+    EXPECT_TRUE(all_ready());
 }
 
 TEST_F(ServiceUpgrades, AChangeThatOnlyReordersTheSnapshotShowsInNoQuery) {
