@@ -109,7 +109,7 @@ promtact_test(sim_node FILES node/node_test.cpp node/coverage_test.cpp node/asyn
   node/timed_failure_test.cpp link_order_test.cpp slow_network_test.cpp
   DEPENDS promtact::sim_main)
 promtact_test(sim_models FILES model_test.cpp readable_test.cpp DEPENDS promtact::sim_main)
-promtact_test(sim_connections FILES node/connected_node_test.cpp DEPENDS promtact::sim_main)
+promtact_test(sim_connections FILES node/connected_node_test.cpp node/encoding_test.cpp DEPENDS promtact::sim_main)
 if(PROMTACT_TOOLS AND NOT PROMTACT_SANITIZE)
   foreach(suite IN ITEMS Launchers OpenMpi)
     promtact_script_test(Shards.${suite} LABELS unit script sim

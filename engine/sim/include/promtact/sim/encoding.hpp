@@ -15,11 +15,16 @@
 
 namespace promtact::sim {
 
-/// A plain struct as the content of a file.
+/// A plain struct as the content of a file. Padding becomes zeros, if the compiler can do that.
 template <class T>
 std::string to_bytes(const T& value) {
     static_assert(std::is_trivially_copyable_v<T>, "encode strings and containers yourself");
-    return {reinterpret_cast<const char*>(&value), sizeof value};
+    alignas(T) std::array<char, sizeof(T)> copy{};
+    std::memcpy(copy.data(), &value, sizeof value);
+#if __has_builtin(__builtin_clear_padding)
+    __builtin_clear_padding(reinterpret_cast<T*>(copy.data()));
+#endif
+    return {copy.data(), copy.size()};
 }
 /// The reverse; nullopt if the file is missing or has another size.
 template <class T>
@@ -39,18 +44,81 @@ concept EncodesItself = requires(const T& message, std::string_view bytes) {
     { T::decode(bytes) } -> std::convertible_to<std::optional<T>>;
 };
 
+/// Whether the bytes of a T mean the same in another process.
+template <class T>
+struct IsPlain;
+
+/// Initialises a member of a struct that is plain, or one that is not. A deleted conversion, unlike
+/// a missing one, keeps the compiler from trying the members of that member instead.
+template <bool plain>
+struct Member {
+    template <class T, std::enable_if_t<IsPlain<T>::value == plain, int> = 0>
+    operator T() const;
+    template <class T, std::enable_if_t<IsPlain<T>::value != plain, int> = 0>
+    operator T() const = delete;
+};
+
+template <class T, class... Members>
+concept TakesMembers = requires {
+    T{Members{}...};
+};
+template <class T, class... Members>
+concept TakesMoreThan = requires {
+    T{Members{}..., {}};
+};
+
+/// Adds initialisers until the struct takes no more. A C array takes one for each element, so the
+/// search has a limit. A std::variant takes either initialiser if one alternative does.
+template <class T, class... Members>
+constexpr bool has_plain_members() {
+    constexpr std::size_t members_max = 128;
+    if constexpr (sizeof...(Members) > members_max || TakesMembers<T, Members..., Member<false>>) {
+        return false;
+    } else if constexpr (TakesMembers<T, Members...> && !TakesMoreThan<T, Members...>) {
+        return true;
+    } else {
+        return has_plain_members<T, Members..., Member<true>>();
+    }
+}
+
+/// std::bit_cast is no constant expression for a type that holds a pointer, reference or union.
+template <class T>
+concept OnlyNumbers = requires {
+    typename std::bool_constant<(void(std::bit_cast<T>(std::array<char, sizeof(T)>{})), true)>;
+};
+
+template <class T>
+constexpr bool is_plain() {
+    if constexpr (!std::is_trivially_copyable_v<T>) {
+        return false;
+    } else if constexpr (OnlyNumbers<T>) {
+        return true;
+    } else if constexpr (std::is_aggregate_v<T> && !std::is_union_v<T>) {
+        // The union may be that of a std::optional. A reference member prevents assignment.
+        return std::is_copy_assignable_v<T> && has_plain_members<T>();
+    } else {
+        return false;
+    }
+}
+
+template <class T>
+struct IsPlain : std::bool_constant<is_plain<T>()> {};
+template <class T>
+struct IsPlain<std::optional<T>> : IsPlain<T> {};
+template <class T, std::size_t size>
+struct IsPlain<std::array<T, size>> : IsPlain<T> {};
+template <class... Ts>
+struct IsPlain<std::variant<Ts...>> : std::conjunction<IsPlain<Ts>...> {};
+
 /// encode() and decode() require `exists`.
 template <class T>
 struct Encoding {
-    static constexpr bool exists = EncodesItself<T> || std::is_trivially_copyable_v<T>;
+    static constexpr bool exists = EncodesItself<T> || IsPlain<T>::value;
 
-    static std::string encode(T message) {
+    static std::string encode(const T& message) {
         if constexpr (EncodesItself<T>) {
             return message.encode();
         } else {
-#if __has_builtin(__builtin_clear_padding)
-            __builtin_clear_padding(&message);
-#endif
             return to_bytes(message);
         }
     }
@@ -92,8 +160,9 @@ struct Encoding<std::variant<Ts...>> {
 
 } // namespace detail
 
-/// A real cluster sends a trivially copyable message as its bytes, so it must hold no pointer. Any
-/// other message needs the two members that the advice below names. The simulator needs neither.
+/// A real cluster sends a plain struct as its bytes. That is a trivially copyable type without
+/// pointers, views and unions, other than std::optional and std::variant. Any other message needs
+/// the two members that the advice below names. The simulator needs neither.
 /// `static_assert(sim::has_encoding<Message>())` gives that advice at compile time.
 template <class Message>
 constexpr bool has_encoding() {
