@@ -21,14 +21,17 @@ bool has_piped_input() {
 }
 
 int run_node(const Tool& tool, std::span<const std::string> arguments) {
-    std::string name;
+    std::string name = tool.protocols.front().name;
     harness::FlagSet set(
         tool.program + " node",
         "Runs one node as a node program, which reads events from stdin and answers on stdout.");
-    add_protocol_flag(set, tool, name);
+    std::vector<std::string> names;
+    for (const Protocol& protocol : tool.protocols)
+        names.push_back(protocol.name);
+    set.choice("protocol", name, names, "protocol to run, which the scenario must name too");
     set.footer(footer(tool, {"node"}, "  0  the input ended\n  2  usage or a bad event\n"));
     if (const auto exit = set.parse(arguments)) return *exit;
-    const Protocol& protocol = name.empty() ? tool.protocols.front() : *find_protocol(tool, name);
+    const Protocol& protocol = *find_protocol(tool, name);
     return protocol.serve ? protocol.serve() : refuse(tool, name + " is not a sim::Node");
 }
 

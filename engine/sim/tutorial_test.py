@@ -45,6 +45,7 @@ def follow_the_page() -> None:
             output += shell(line, int(line.partition("# exit ")[2] or 0))
     for line in lines_of("text"):
         assert re.sub("[0-9 ]", "", line) in re.sub("[0-9 ]", "", output), line
+    assert "evaluations of its property: 0" not in output
     assert "linearizable" in pathlib.Path("bug.html").read_text()
     for line in lines_of("cpp"):
         assert line.strip() in SOURCE.read_text(), line

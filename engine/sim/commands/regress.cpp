@@ -145,11 +145,11 @@ Regression regression_of(const Outcome& saved, const RunReport& report) {
 }
 
 /// A shrunk case may end before a fixed protocol can answer, but so it does for one that never
-/// answers. A longer run without faults tells them apart. Nothing if its history was checked.
-std::optional<Regression> check_answers(const Protocol& protocol, const Recording& saved) {
+/// answers. A longer run without faults tells them apart.
+/// Requires: the scenario has a workload
+Regression check_answers(const Protocol& protocol, const Recording& saved) {
     Case calm{.scenario = saved.run.scenario};
     Scenario& scenario = calm.scenario;
-    if (!scenario.workload) return std::nullopt;
     scenario.steps = std::min(scenario.steps, extra_steps_max) * 2 + 1000;
     scenario.workload->end = end_of_run;
     scenario.faults.clear();
@@ -164,7 +164,12 @@ std::optional<Regression> check_answers(const Protocol& protocol, const Recordin
         return Regression{
             now.verdict, where + ": " + headline(now.verdict, now.property, now.text)};
     }
-    if (own != nullptr && own->evaluations > 0) return std::nullopt;
+    if (own != nullptr && own->evaluations > 0) {
+        return {
+            .text = "the case now ends before its clients are answered; their history is correct " +
+                    where,
+            .evaluations = own->evaluations};
+    }
     return Regression{
         engine::Verdict::vacuous, fmt::format(
                                       "{}{}: clients were answered too little, also {}",
@@ -211,8 +216,9 @@ Result<Regression> rerun(const Tool& tool, const RegressFlags& flags, const std:
         return await_check(*protocol, saved);
     const bool unanswered =
         own != nullptr && own->kind == PropertyKind::history && own->evaluations == 0;
-    if (one.verdict != engine::Verdict::pass || !unanswered) return one;
-    return check_answers(*protocol, saved).value_or(one);
+    if (one.verdict != engine::Verdict::pass || !unanswered || !saved.run.scenario.workload)
+        return one;
+    return check_answers(*protocol, saved);
 }
 
 /// In a child process, because the saved failure may be a crash or an endless loop.

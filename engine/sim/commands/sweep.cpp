@@ -383,8 +383,7 @@ std::string go_on(const SweepFlags& flags, const SweepReport& report) {
 int sweep_seeds(
     const Tool& tool, const harness::FlagSet& set, SweepFlags& flags,
     std::span<const std::string> command, SweepEnding& ending) {
-    if (flags.strategy == to_string(StrategyKind::mixed) && !set.given("faults"))
-        flags.faults = mixed_faults_default;
+    if (flags.strategy != to_string(StrategyKind::mixed) && !set.given("faults")) flags.faults = 0;
     if (const std::string wrong = together(set, flags); !wrong.empty()) return refuse(tool, wrong);
     const bool launched = flags.shard.starts_with("auto");
     const bool programs = flags.protocol.starts_with(program::name_prefix);

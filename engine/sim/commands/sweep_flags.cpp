@@ -31,7 +31,7 @@ void define(harness::FlagSet& set, const Tool& tool, SweepFlags& flags) {
     set.choice("strategy", flags.strategy, names, "search strategy; see docs/simulate/failures.md");
     set.number(
         "faults", flags.faults, 0, 1000,
-        "random faults to add to each run; for mixed the most, by default 20");
+        "most faults that mixed adds to a run; other strategies add exactly this many, if given");
     set.text(
         "weights=LIST", flags.weights,
         "kinds of random faults: clock=0 removes one, and crash=5,pause=1 draws only those");

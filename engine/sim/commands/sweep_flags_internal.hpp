@@ -29,7 +29,7 @@ struct SweepFlags {
     std::uint64_t jobs = 0; // one for each core
     std::string shard = "0/1";
     std::string strategy = "mixed";
-    std::uint64_t faults = 0;
+    std::uint64_t faults = mixed_faults_default;
     std::string weights{};
     std::uint64_t delay_max = StrategyOptions{}.delay_max;
     std::string bounds{};

@@ -48,7 +48,8 @@ class PlainSweep(Nodes):
 
     def test_it_finds_a_forgotten_lease_and_says_how_to_rule_the_faults_out(self):
         output = self.sweep("fail: one lease holder", "lease", "--shrink-time 3s", 1000, bug=1)
-        self.assertRegex(output, r"added:    seed \S+ needs faults that the sweep added: (crash|restart)")
+        self.assertRegex(
+            output, r"added:    seed \S+ needs faults that the sweep added: (crash|restart)")
         self.assertIn("--weights crash=0,restart=0", output)
         self.sweep("pass\n", "lease", "--weights crash=0,restart=0", 500, bug=1)
         self.sweep("pass\n", "lease", "--strategy random", bug=1)
