@@ -86,11 +86,9 @@ class ApplicationMachine final : public HostedMachine {
     Result<std::size_t> read_snapshot(std::span<std::byte> out) override;
     void end_snapshot() override;
 
-    std::shared_ptr<Inspection> inspect(Worker& worker) override {
-        return take_image(worker, true);
-    }
-    std::shared_ptr<Inspection> rebuild(Worker& worker, std::string&& image) override;
-    void adopt(Worker& worker, const std::shared_ptr<Inspection>& rebuilt) override;
+    InspectionRef inspect(Worker& worker) override { return take_image(worker, true); }
+    InspectionRef rebuild(Worker& worker, std::string&& image) override;
+    void adopt(Worker& worker, const InspectionRef& rebuilt) override;
     void note_image_bytes(std::uint64_t bytes) override { last_image_bytes_ = bytes; }
 
     Result<void> feed(std::span<const std::byte> bytes) override;
@@ -106,7 +104,7 @@ class ApplicationMachine final : public HostedMachine {
     }
     Result<kv::Answer> execute(std::uint64_t index, std::span<const std::byte> command);
     Result<void> execute_deferred();
-    std::shared_ptr<Inspection> take_image(Worker& worker, bool fingerprint);
+    InspectionRef take_image(Worker& worker, bool fingerprint);
 
     MachineType type_;
     /// Shared with the jobs that read it, which may outlast this machine.
@@ -122,8 +120,8 @@ class ApplicationMachine final : public HostedMachine {
 
     ImageHeader header_{};
     wire::Bytes header_bytes_{};
-    std::shared_ptr<Inspection> capturing_{}; // of a snapshot; shared with its jobs
-    std::weak_ptr<Inspection> latest_{};      // of a snapshot or of inspect()
+    InspectionRef capturing_{};          // of a snapshot; shared with its jobs
+    std::weak_ptr<Inspection> latest_{}; // of a snapshot or of inspect()
     std::optional<std::array<std::span<const std::byte>, 3>> unread_{};
 
     std::deque<std::string> pieces_{}; // of the image; start() joins them, which takes time
@@ -186,7 +184,7 @@ void ApplicationMachine::begin_snapshot(Worker& worker) {
     capturing_ = take_image(worker, false);
 }
 
-std::shared_ptr<Inspection> ApplicationMachine::take_image(Worker& worker, bool fingerprint) {
+InspectionRef ApplicationMachine::take_image(Worker& worker, bool fingerprint) {
     auto job = std::make_shared<Inspection>(); // shared with the worker
     latest_ = job;
     worker.post([source = instance_, job] {
@@ -204,7 +202,7 @@ std::shared_ptr<Inspection> ApplicationMachine::take_image(Worker& worker, bool 
     return job;
 }
 
-std::shared_ptr<Inspection> ApplicationMachine::rebuild(Worker& worker, std::string&& image) {
+InspectionRef ApplicationMachine::rebuild(Worker& worker, std::string&& image) {
     auto job = std::make_shared<Inspection>(); // shared with the worker
     job->image = std::move(image);
     worker.post([make = type_.make, job] {
@@ -220,7 +218,7 @@ std::shared_ptr<Inspection> ApplicationMachine::rebuild(Worker& worker, std::str
     return job;
 }
 
-void ApplicationMachine::adopt(Worker& worker, const std::shared_ptr<Inspection>& rebuilt) {
+void ApplicationMachine::adopt(Worker& worker, const InspectionRef& rebuilt) {
     PROMTACT_ASSERT(rebuilt->copy != nullptr);
     worker.post([old = std::exchange(instance_, std::move(rebuilt->copy))] {}); // to free it there
 }

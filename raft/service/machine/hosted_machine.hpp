@@ -29,6 +29,8 @@ struct Query {
 };
 
 struct Inspection;
+/// Shared with the worker, which may outlast the caller.
+using InspectionRef = std::shared_ptr<Inspection>;
 
 /// Used by one thread. Every machine logs its writes as kv::Command, which has the session fields.
 class HostedMachine {
@@ -70,16 +72,14 @@ class HostedMachine {
     /// Also for a snapshot that was not read to its end.
     virtual void end_snapshot() = 0;
 
-    // Only an application's machine has these. Each job is shared with the worker.
+    // Only an application's machine has these.
 
     /// Takes an image of the present state. Requires: capture() is done
-    virtual std::shared_ptr<Inspection> inspect(Worker& /*worker*/) { return nullptr; }
+    virtual InspectionRef inspect(Worker& /*worker*/) { return nullptr; }
     /// Restores a new instance from another member's image, and takes an image of that.
-    virtual std::shared_ptr<Inspection> rebuild(Worker& /*worker*/, std::string&& /*image*/) {
-        return nullptr;
-    }
+    virtual InspectionRef rebuild(Worker& /*worker*/, std::string&& /*image*/) { return nullptr; }
     /// Goes on with the instance of a rebuild(). Requires: the image was of the index applied()
-    virtual void adopt(Worker& /*worker*/, const std::shared_ptr<Inspection>& /*rebuilt*/) {}
+    virtual void adopt(Worker& /*worker*/, const InspectionRef& /*rebuilt*/) {}
     virtual void note_image_bytes(std::uint64_t /*bytes*/) {}
 
     // A new machine gets the bytes of a snapshot, if there is one, and then start().

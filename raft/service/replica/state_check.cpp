@@ -174,7 +174,7 @@ void StateCheck::begin_round() {
 }
 
 void StateCheck::after_capture() {
-    std::shared_ptr<Inspection> job = std::move(round_->job); // shared with the worker
+    InspectionRef job = std::move(round_->job);
     if (job->exception) { // snapshots report it, and queries need not suffer
         if (parts_.program.trusted()) passed_digest_ = round_->digest;
         round_->phase = Round::Phase::fetching; // from nobody, which pauses until the deadline
@@ -284,7 +284,7 @@ void StateCheck::on_piece(raft::NodeId member, const ImagePiece& piece) {
 
 void StateCheck::after_restore() {
     if (machine().capture() == HostedMachine::Capture::reading_state) return;
-    const std::shared_ptr<Inspection> job = std::move(round_->job); // shared with the worker
+    const InspectionRef job = std::move(round_->job);
     // The source may have replaced its own state meanwhile, even between two pieces.
     if (job->restored != round_->source_state.exact) return end_round();
     const bool same_build = peers_.at(round_->source).build == parts_.program.record().build;

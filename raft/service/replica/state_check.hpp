@@ -82,14 +82,14 @@ class StateCheck {
         Digest128 digest{};
         bool holds = false; // no later entry is applied, so the state can be replaced
         Time deadline{};
-        std::shared_ptr<Inspection> job{}; // shared with the worker
+        InspectionRef job{};
         raft::NodeId source = raft::no_node;
         StateFingerprint source_state{};
         std::string image{};
     };
     /// One of our images, for the members that turn out to differ.
     struct Offer {
-        std::shared_ptr<Inspection> job{}; // shared with the worker
+        InspectionRef job{};
         Time until{};
     };
 
