@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// For each of the ten properties of a device of four calls one that is broken so that exactly this
+// For each of the properties of a device of four calls one that is broken so that exactly this
 // property notices: on the device itself, and of the properties of the storage over it none.
 #include <algorithm>
 #include <optional>
