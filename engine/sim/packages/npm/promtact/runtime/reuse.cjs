@@ -15,6 +15,7 @@ const Module = require("node:module");
 const { inspect, types } = require("node:util");
 const { runInNewContext } = require("node:vm");
 const { MessagePort } = require("node:worker_threads");
+const optimizer = require("../optimizer.cjs");
 const { quietly } = require("./guards.cjs");
 
 const { apply, defineProperty, getOwnPropertyDescriptor, getPrototypeOf, isExtensible } = Reflect;
@@ -180,5 +181,6 @@ exports.release = () => {
     if (isSpoiled || countDescriptors() !== descriptors) return false;
     if (process.memoryUsage().heapUsed > HEAP_BYTES_MAX) return false;
     forgetModules();
+    optimizer.delay(); // only now, since this program needs few new workers
     return true;
 };
