@@ -148,7 +148,8 @@ void ProgramNode::on_start() {
         }
     }
     std::string optional = stamps.empty() ? "" : R"(,"stamps":{)" + stamps + "}";
-    if (run_.hello().runtime && run_.revision == Revision::first) optional += R"(,"revision":1)";
+    if (run_.hello().runtime && run_.revision != Revision::current)
+        optional += fmt::format(R"(,"revision":{})", static_cast<int>(run_.revision));
     if (!run_.hello().operations.empty())
         optional += R"(,"members":)" + json_ids(initial_members());
     handle(

@@ -376,6 +376,19 @@ async def cyclic(): own = asyncio.current_task(); await fail(KeyError)"""
         asyncio.get_running_loop().set_exception_handler(lambda *_: None)
         self.task = asyncio.create_task(fail(AssertionError))""", self.FAIL), ALONE))
 
+    def test_a_long_incarnation_frees_cycles_with_ever_fewer_full_collections(self) -> None:
+        program = self.subject("""
+        gc.callbacks.append(lambda phase, info: phase == "stop" and print("swept", *info.values()))
+        while True:
+            cycle = []; cycle.append(cycle)
+            await asyncio.sleep(0.01)""", "import gc")
+        timers = [{"seq": seq, "event": "timer", "now": seq, "timer": 2**53 - 1}
+                  for seq in range(2, 2**14 + 1)]
+        for rules, full in (({}, 16 + 8 + 8), ({"revision": 2}, 64)):
+            text = self.output(0, *program, events=[{**start(1), **rules}, *timers])
+            generations = re.findall(r"swept (\d) [1-9]", text)
+            self.assertEqual((len(generations), generations.count("2")), (64, full))
+
     def test_sqlite_works_in_memory(self) -> None:
         self.output(0, *self.subject("sqlite3.connect(':memory:').executescript('create table t(a);"
                                      "vacuum')", "import sqlite3"), events=[start(1)])
@@ -546,6 +559,19 @@ await sweep("s.json", "subject.mjs",
             with self.subTest(body):
                 first, second = self.twice(body)
                 self.assertNotEqual(first[0], second[0])
+
+    def test_many_timers_fire_by_deadline_and_then_in_the_order_of_their_last_start(self) -> None:
+        self.assertIn("it has finished: 3", self.promtact(0, SWEEP + "3", self.subject("""
+        const [fired, live] = [[], new Set()];
+        for (let id = 0; id < 2000; id++) {
+            const delay = randomInt(1, 200), old = [...live][randomInt(live.size + 1)];
+            live.add({ id, delay, timer: setTimeout(() => fired.push(id), delay) });
+            if (id % 3 === 0 && live.delete(old)) clearTimeout(old.timer);
+            if (id % 3 === 1 && live.delete(old)) live.add(old) && old.timer.refresh();
+        }
+        await new Promise((done) => setTimeout(done, 200));
+        require("assert").deepEqual(
+            fired, [...live].sort((a, b) => a.delay - b.delay).map((one) => one.id))"""), ALONE))
 
     def test_a_rejection_that_is_still_held_ends_the_run(self) -> None:
         program = self.subject("this.task = Promise.reject(new Error('unheard'))")

@@ -90,7 +90,11 @@ def children(name: str) -> list[str]:
 
 def is_directory(name: str) -> bool:
     """In the first revision, a crash may have kept a file and lost its directory's entry."""
-    return name not in contents() and any(one.startswith(name + SLASH) for one in contents())
+    if name in contents():
+        return False
+    if host.machine.first_revision:
+        return any(one.startswith(name + SLASH) for one in contents())
+    return name + SLASH in contents()
 
 
 def require_file(name: str) -> None:

@@ -27,6 +27,9 @@ TICK_MS = 10
 TIMER = 2**53 - 1  # the program may use the other numbers
 FIRST_TOKEN = 2**52  # and the lower tokens
 EVENTS_PER_COLLECTION = 256
+# A full collection visits all that the program keeps, which often grows with the events. So only
+# this many are full while the events double, and the others visit the young objects.
+FULL_COLLECTIONS_PER_DOUBLING = 8
 
 
 class Machine:
@@ -36,6 +39,7 @@ class Machine:
         seed = event.get("seed", 0)
         self.now: int = event.get("now", 0)
         self.first_revision = event.get("revision") == 1  # replays a case of 0.8.0 by its rules
+        self.always_collects_all = event.get("revision") in (1, 2)  # or one of 0.9.0
         self.empty_sleeps = 0
         self.stamps: dict[str, str] = event.get("stamps", {})
         self.tick_ms: int = event.get("settings", {}).get("tickMs", TICK_MS)
@@ -189,7 +193,7 @@ class Host:
         machine.now = node.now = event["now"]
         node._effects, node._drops_ahead = [], False
         if event["seq"] % EVENTS_PER_COLLECTION == 0:
-            gc.collect()
+            self._collect(event["seq"])
         if isinstance(body := event.get("body"), dict) and "$packet" in body:
             machine.network.receive(body)
         elif event.get("timer") == TIMER:
@@ -203,6 +207,10 @@ class Host:
             machine.syncs.remove(event["token"])
         else:
             self.dispatch(event)
+
+    def _collect(self, events: int) -> None:
+        period = 2 ** (events.bit_length() - 1) // FULL_COLLECTIONS_PER_DOUBLING
+        gc.collect(2 if events % period == 0 or self._machine.always_collects_all else 1)
 
 
 host = Host()

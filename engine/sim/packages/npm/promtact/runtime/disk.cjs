@@ -66,7 +66,8 @@ function children(name) {
 /** In the first revision, a crash may have kept a file and lost its directory's entry. */
 function isDirectory(name) {
     if (isFile(name)) return false;
-    if (files.names().some((one) => one.startsWith(name + SLASH))) return true;
+    if (isFile(name + SLASH)) return true;
+    if (host.isFirstRevision && files.names().some((one) => one.startsWith(name + SLASH))) return true;
     return Boolean(realStatus(ROOT + pathOf(name), statSync)?.isDirectory());
 }
 

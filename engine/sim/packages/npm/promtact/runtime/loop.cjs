@@ -8,6 +8,7 @@ const { access } = require("node:fs");
 const timers = require("node:timers");
 const promises = require("node:timers/promises");
 const { promisify } = require("node:util");
+const Deadlines = require("./deadlines.cjs");
 const host = require("./host.cjs");
 
 // A program that polls with setImmediate() would otherwise stop the clock.
@@ -25,7 +26,8 @@ const [IDLE, PAUSE] = [Symbol("until the next event"), Symbol("until the next ti
 const random = host.generator(3);
 const realImmediate = timers.setImmediate;
 exports.realClearTimeout = timers.clearTimeout;
-let timeouts; // by id, in the order in which they were started
+let timeouts; // by id
+let deadlines; // of the timeouts
 let immediates, completions, closings;
 let jobs; // of the thread pool, which complete in any order
 let offloaded; // promises of work on the real thread pool
@@ -35,6 +37,7 @@ let nearTimerOdds, lastId, started, slowFrom, pending;
 
 host.onBoot(() => {
     [timeouts, immediates, offloaded] = [new Map(), new Map(), new Set()];
+    deadlines = new Deadlines();
     [completions, closings, jobs] = [[], [], []];
     [isPrompt, started] = [false, false];
     [resumeAt, lastId, slowFrom] = [0, 0, 0];
@@ -75,6 +78,8 @@ class Scheduled {
 }
 
 class Timeout extends Scheduled {
+    #deadline;
+
     constructor(callback, delay, values, repeats) {
         super(timeouts, callback, values);
         const round = host.isFirstRevision ? Math.trunc : Math.ceil;
@@ -84,22 +89,31 @@ class Timeout extends Scheduled {
     }
     refresh() {
         this.due = host.milliseconds() + this.delay;
-        timeouts.delete(this.id);
-        if (!this.closed) timeouts.set(this.id, this);
+        this.#cancel();
+        if (this.closed) return this;
+        timeouts.set(this.id, this);
+        this.#deadline = deadlines.add(this.due, this);
         return this;
+    }
+    close() {
+        this.#cancel();
+        return super.close();
+    }
+    /** Unlike close(), it allows a later refresh(). */
+    #cancel() {
+        timeouts.delete(this.id);
+        if (this.#deadline) this.#deadline.timeout = undefined;
+    }
+    static expire(timeout) {
+        if (timeout.repeats) timeout.refresh();
+        else timeout.#cancel();
     }
 }
 
 exports.Timeout = Timeout;
 
-function earliest() {
-    let first;
-    for (const timeout of timeouts.values()) if (!first || timeout.due < first.due) first = timeout;
-    return first;
-}
-
 const hasCallbacks = () => completions.length + jobs.length + immediates.size + closings.length > 0;
-const timerTick = () => Math.ceil((earliest()?.due ?? Infinity) / host.tickMs);
+const timerTick = () => Math.ceil((deadlines.earliest()?.due ?? Infinity) / host.tickMs);
 
 function* maybeSlow() {
     if (!host.hasSlowTurns || isPrompt || host.now < slowFrom || !hasCallbacks()) return;
@@ -113,9 +127,8 @@ function* maybeSlow() {
 function* callbacks() {
     for (let turn = 1; ; turn++) {
         yield* maybeSlow();
-        for (let timeout; (timeout = earliest())?.due <= host.milliseconds();) {
-            if (timeout.repeats) timeout.refresh();
-            else timeouts.delete(timeout.id);
+        for (let timeout; (timeout = deadlines.earliest())?.due <= host.milliseconds();) {
+            Timeout.expire(timeout);
             yield timeout.call;
         }
         yield* maybeSlow();
