@@ -17,7 +17,7 @@ import tempfile
 from pathlib import Path
 from typing import NamedTuple
 
-from growth_cases import CASES, Case, CommandFailed, Workspace
+from growth_cases import CASES, Case, CommandFailed, Words, Workspace
 
 UNSUPPORTED = 77
 TIME = "/usr/bin/time"
@@ -29,22 +29,29 @@ class Cost(NamedTuple):
     mib: float
 
 
+def counting_to(file: Path) -> Words:
+    """Precedes a command. getrusage() would miss the processes that nobody waits for."""
+    return "perf", "stat", "-x,", "-e", "task-clock", "-o", str(file), "--"
+
+
+def counted_seconds(file: Path) -> float:
+    # The fourth column is the time for which the counter ran, in ns in every version.
+    [row] = [line.split(",") for line in file.read_text().splitlines() if "task-clock" in line]
+    return int(row[3]) / 1e9
+
+
 def measure(promtact: Path, case: Case, scale: int) -> Cost:
     with tempfile.TemporaryDirectory(prefix="promtact-growth-") as folder:
         work = Workspace(promtact, Path(folder))
+        cpu, memory = Path(folder, "cpu"), Path(folder, "memory")
         try:
             words = case.prepare(work, scale)
-            # getrusage() would miss the processes that a script runtime forks and never waits for.
-            work.run(*words, exits=case.exits, under=(
-                "perf", "stat", "-x,", "-e", "task-clock", "-o", "cpu", "--",
-                TIME, "-qf", "%M", "-o", "memory"))
+            work.run(*words, exits=case.exits,
+                     under=(*counting_to(cpu), TIME, "-qf", "%M", "-o", str(memory)))
         finally:
             for clean_up in work.clean_ups:
                 work.run(*clean_up)
-        counted = Path(folder, "cpu").read_text().splitlines()
-        # The fourth column is the time for which the counter ran, in ns in every version.
-        [nanoseconds] = [line.split(",")[3] for line in counted if "task-clock" in line]
-        return Cost(int(nanoseconds) / 1e9, int(Path(folder, "memory").read_text()) / 1024)
+        return Cost(counted_seconds(cpu), int(memory.read_text()) / 1024)
 
 
 def compare(promtact: Path, case: Case) -> int:

@@ -28,6 +28,40 @@ class Log(Node):
         self.reply(request.id, self.values.get(request.key))
 run(Log, "log")
 """
+# On a runtime, each write also leaves a file, a pending timer and objects on the heap.
+ASYNCIO_NODE = """import asyncio, os
+from promtact_asyncio import Node, run
+class Log(Node):
+    values, entries = {}, []
+    def on_request(self, request):
+        if request.f == "write":
+            with open("log", "ab", 0) as log:
+                log.write(b"x" * 1024)
+                os.fsync(log)
+            open(f"file{request.id}", "w").close()
+            asyncio.get_running_loop().call_later(3600, int)
+            self.entries += [[number] for number in range(100)]
+            self.values[request.key] = request.value
+        self.reply(request.id, self.values.get(request.key))
+run(Log, "log")
+"""
+NODEJS_NODE = """import fs from "node:fs";
+import { Node, run } from "./project/promtact_nodejs/index.mjs";
+const [values, entries, log] = [{}, [], fs.openSync("log", "a")];
+await run(class extends Node {
+    onRequest({ id, f, key, value }) {
+        if (f === "write") {
+            fs.writeSync(log, "x".repeat(1024));
+            fs.fsyncSync(log);
+            fs.writeFileSync(`file${id}`, "");
+            setTimeout(Object, 3_600_000);
+            entries.push(...Array.from({ length: 100 }, (_, number) => [number]));
+            values[key] = value;
+        }
+        this.reply(id, values[key]);
+    }
+}, { name: "log" });
+"""
 
 
 class CommandFailed(Exception):
@@ -145,6 +179,17 @@ def sweep_appends(work: Workspace, scale: int) -> Words:
     return *sweep(work, one_node(500 * scale), 1), *python_node(work)
 
 
+def sweep_asyncio(work: Workspace, scale: int) -> Words:
+    return (*sweep(work, one_node(1000 * scale), 1), "--", sys.executable, "-m", "promtact_asyncio",
+            work.write("node.py", ASYNCIO_NODE))
+
+
+def sweep_nodejs(work: Workspace, scale: int) -> Words:
+    work.run("new", "project", "--template", "nodejs")
+    return (*sweep(work, one_node(1000 * scale), 1), "--", "node", "project/promtact_nodejs",
+            work.write("node.mjs", NODEJS_NODE))
+
+
 def shrink(work: Workspace, scale: int) -> Words:
     fields = one_node(400 * scale)
     fields["faults"] = [{"type": "restart", "nodes": [1], "start": 360}]
@@ -216,7 +261,8 @@ def copy_to_earlier_days(campaign: Path, host: Path, days: int) -> None:
 
 
 def earlier_runs(work: Workspace, days: int, *gates: str) -> str:
-    work.run("gates", "run", *gates, "--out", "results", "--directory", ".", exits=(0, 1))
+    # Any verdict will do. A short run on a busy disk is undecided, but leaves its measurements.
+    work.run("gates", "run", *gates, "--out", "results", "--directory", ".", exits=(0, 1, 77))
     [result] = work.folder.glob(f"results/*/*/{gates[0]}.json")
     copy_to_earlier_days(result.parent, result.parents[1], days)
     return "results"
@@ -269,6 +315,8 @@ CASES = (
     Case("sweep: seeds", sweep_seeds),
     Case("sweep: faults at the leader", sweep_leader_faults),
     Case("sweep: appends in Python", sweep_appends),
+    Case("sweep: state in asyncio", sweep_asyncio),
+    Case("sweep: state in Node.js", sweep_nodejs),
     Case("shrink: steps after the bug", shrink, cpu_max=3),
     Case("check: operations", check),
     Case("wal append: records", wal_append),

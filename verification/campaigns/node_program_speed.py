@@ -4,22 +4,25 @@
 import argparse
 import os
 import re
-import resource
 import shlex
+import shutil
 import subprocess
 import tempfile
+from pathlib import Path
+
+from growth import counted_seconds, counting_to
 
 
 def measure(build: str, arguments: list[str], **variables: str) -> tuple[float, str]:
     """The CPU seconds of the simulator and its programs, and the output."""
     promtact, *program = shlex.split(build)
-    before = resource.getrusage(resource.RUSAGE_CHILDREN)
-    done = subprocess.run([promtact, *arguments, "--", *program], env={**os.environ, **variables},
-                          text=True, capture_output=True, check=False)
-    after = resource.getrusage(resource.RUSAGE_CHILDREN)
-    if done.returncode != 0:
-        raise SystemExit(f"{build} exited with {done.returncode}:\n{done.stdout}{done.stderr}")
-    return after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime, done.stdout
+    with tempfile.TemporaryDirectory() as folder:
+        cpu = Path(folder, "cpu")
+        done = subprocess.run([*counting_to(cpu), promtact, *arguments, "--", *program], text=True,
+                              env={**os.environ, **variables}, capture_output=True, check=False)
+        if done.returncode != 0:
+            raise SystemExit(f"{build} exited with {done.returncode}:\n{done.stdout}{done.stderr}")
+        return counted_seconds(cpu), done.stdout
 
 
 def simulate(build: str, arguments: list[str], cache: str) -> str:
@@ -47,9 +50,10 @@ def main() -> None:
     with tempfile.TemporaryDirectory() as cache:
         for number in range(1, options.rounds + 1):
             for build in options.builds if number % 2 else reversed(options.builds):
-                used = tempfile.mkdtemp(dir=cache) if options.cold else cache
+                if options.cold:
+                    shutil.rmtree(Path(cache, "promtact/audits"), ignore_errors=True)
                 print(f"round {number}, load {os.getloadavg()[0]:.1f}, {build}: "
-                      f"{run(build, arguments, used)}", flush=True)
+                      f"{run(build, arguments, cache)}", flush=True)
 
 
 if __name__ == "__main__":
