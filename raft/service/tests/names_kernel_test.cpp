@@ -89,16 +89,16 @@ TEST_F(ServiceNames, AClientGetsPastTheAddressesOfANameThatDropPacketsOrNeverAns
     });
 }
 
-// A silent node would be awaited for 60 s.
 TEST_F(ServiceNames, FoundersWaitForANameThatNeverResolvesAsForAnAbsentNode) {
     isolated("127.0.0.1 n2.test n3.test\n", [this] {
-        file.election_ticks = 100;
         declare(3);
         for (wire::NodeConfig& one : file.nodes)
             one.peer.replace(0, 9, "n" + std::to_string(one.id) + ".test");
         start(2);
         start(3);
-        EXPECT_TRUE(user().put("k", "v").ok());
+        EXPECT_TRUE(logs("waiting for node 1 before founding"));
+        EXPECT_TRUE(logs("no leader: waiting for member 1"));
+        EXPECT_EQ(status(2).term + status(3).term, 0U);
     });
 }
 

@@ -93,6 +93,7 @@ struct UncopyableTape : Tape {
 
 struct ServiceMachine : Service {
     Controls controls;
+    Controls followers; // for members whose own checks must not meet a closed gate
 
     ServiceMachine() { machine = machine_type<Tape>("tape", &controls); }
     void TearDown() override {
@@ -137,8 +138,14 @@ TEST_F(ServiceMachine, ARetryGetsTheStoredReplyAcrossASnapshotAndARestart) {
 
 TEST_F(ServiceMachine, ALeaderReplicatesDuringItsCopyAndServesDuringItsSnapshot) {
     keep_the_leader();
-    controls.padded = true;
-    launch(3);
+    controls.padded = followers.padded = true;
+    declare(3);
+    start(1);
+    machine = machine_type<Tape>("tape", &followers);
+    start(2);
+    start(3);
+    for (const std::uint64_t id : {1U, 2U, 3U})
+        ASSERT_TRUE(eventually([&] { return status(id).ready; }));
     lead(1);
     ASSERT_TRUE(user().command("a").ok());
     ASSERT_TRUE(eventually([&] { return status().quota_used_bytes > 0; })); // the first check
