@@ -42,8 +42,10 @@ class HostBuild(unittest.TestCase):
             run = subprocess.run([BUILD / "bin/promtact-host", "gates", "--host-only", "--json",
                                   "--duration", "200ms", "--out", work], text=True,
                                  capture_output=True)
-            self.assertIn(run.returncode, (0, 1), run.stderr)  # 1: this host failed a gate
-            verdicts = {gate["id"]: gate["verdict"] for gate in json.loads(run.stdout)["gates"]}
+            result = json.loads(run.stdout)
+            code = {"yes": 0, "no": 1, "unknown": 77}[result["verdict"]["answer"]]
+            self.assertEqual(run.returncode, code, run.stdout)
+            verdicts = {gate["id"]: gate["verdict"] for gate in result["gates"]}
         self.assertNotIn("error", verdicts.values(), run.stdout)
         wanted = {*verdicts, "peer_network", "plug_pull"}
         lines = re.findall(r"promtact_gate\((\w+)([^)]*)", Path("gates/CMakeLists.txt").read_text())

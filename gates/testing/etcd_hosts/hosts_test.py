@@ -375,7 +375,8 @@ class Volumes(Modelled):
         answer = self.machine.gates("run", "direct_io")
         stored = (Path(answer["campaign"]) / "summary/verdict.json").read_text()
         self.assertNotIn("create_file", stored)
-        self.assertRegex(answer["verdict"]["advice"], "repeat .*host_health.*--host-only")
+        # Of the 2 failed runs, the second had the longer --duration.
+        self.assertRegex(answer["verdict"]["advice"], "repeat .* run direct_io .*--host-only")
 
     def test_not_writable(self):
         self.build(root=False)
