@@ -105,10 +105,10 @@ void Replica::confirm_replies() {
     }
     replies_->confirm(digests_.confirmed(members, options_.id));
     send_digests();
-    if (probe_ && probe_->first <= replies_->confirmed()) {
+    if (probe_ && probe_->first <= replies_->confirmed())
         quorum_seen_ = std::exchange(probe_, std::nullopt)->second;
-        if (!log_watch_.lost()) program_->on_ready(state_.machine->applied());
-    }
+    // Trust may come after the read, and the next member may be upgraded before another read.
+    if (quorum_seen_ && !log_watch_.lost()) program_->on_ready(state_.machine->applied());
     snapshots_.set_confirmed(replies_->confirmed(), answers_alone() && !check_->builds_differ());
     release_responses();
 }

@@ -9,6 +9,7 @@
 #include <promtact/service/backup.hpp>
 
 #include "disk/data_directory.hpp"
+#include "disk/program_file.hpp"
 #include "disk/reply_file.hpp"
 #include "replica/application_report.hpp"
 #include "tests/fixture_internal.hpp"
@@ -152,6 +153,18 @@ TEST_F(ServiceUpgrades, AKilledMemberWithAnotherBuildTakesTheStateOfItsPeers) {
     restart(2, compatible);
     expect_left("70", 2);
     EXPECT_EQ(metric("promtact_state_repairs_total", 2), 0);
+}
+
+/// Between two voters the older build decides, so the next upgrade must find this one dated.
+TEST_F(ServiceUpgrades, ABuildThatWasCheckedIsDatedOnceItIsReady) {
+    keep_the_leader();
+    launch(3);
+    lead(1);
+    const std::uint64_t index = sell("20");
+    kill({3}, index);
+    restart(3, compatible);
+    ASSERT_TRUE(eventually([&] { return status(3).ready; }));
+    EXPECT_GE(read_program_record(system_host(), node(3).data_dir)->since, index);
 }
 
 TEST_F(ServiceUpgrades, AKilledClusterWithAnotherBuildWaitsForTheEarlierOne) {
