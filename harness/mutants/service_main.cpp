@@ -3,10 +3,12 @@
 //
 // The simulator's commands for the service. --protocol S1 and so on switch a mutant on. Those
 // that begin with U run an application.
+#include <cstdint>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include <promtact/base/numbers.hpp>
 #include <promtact/service_sim/machine_protocol.hpp>
 #include <promtact/service_sim/protocol.hpp>
 #include <promtact/sim/sim_main.hpp>
@@ -20,9 +22,9 @@ struct Counter {
     std::string apply(std::string_view /*command*/) { return std::to_string(++count); }
     [[nodiscard]] std::string query(std::string_view /*query*/) const { return snapshot(); }
     [[nodiscard]] std::string snapshot() const { return std::to_string(count); }
-    void restore(std::string_view text) { count = std::stol(std::string(text)); }
+    void restore(std::string_view text) { count = *promtact::parse_u64(text); }
 
-    long count = 0;
+    std::uint64_t count = 0;
 };
 
 promtact::sim::Protocol counter_protocol() {

@@ -15,6 +15,7 @@
 
 namespace promtact::gates {
 
+struct GateRecord;
 struct RunOutcome;
 
 /// Where a run measured. A field is empty if the run's release did not record it.
