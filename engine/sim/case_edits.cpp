@@ -49,9 +49,10 @@ Case truncated(Case run, Step last) {
     std::erase_if(
         run.scenario.operations, [last](const Operation& one) { return one.start > last; });
     keep_faults(run, [last](const Fault& fault) { return fault.start <= last; });
-    if (run.fates && run.scenario.key == DecisionKey::time_and_ordinal)
+    if (run.fates && run.scenario.key == DecisionKey::time_and_ordinal) {
         std::erase_if(
             *run.fates, [last](const auto& one) { return Step(step_of(one.first)) > last; });
+    }
     return run;
 }
 

@@ -217,9 +217,10 @@ std::optional<std::string> contradiction(const RunOptions& options) {
         if (check.empty() ||
             check.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789_") != check.npos)
             return "--waive takes the name of one check, such as open_files; repeat it for more";
-        if (!gates::can_be_waived(check))
+        if (!gates::can_be_waived(check)) {
             return "--waive: " + check +
                    " cannot be waived, because a host that fails it may lose data";
+        }
     }
     if (options.network_only) {
         if (options.peers.addresses.empty()) return "--network-only needs --peer";

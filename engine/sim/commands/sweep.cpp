@@ -417,9 +417,10 @@ int sweep_seeds(
     }
     if (const auto may = may_begin(flags); !may) return refuse(tool, may.error());
     if (const auto made = make_corpus(flags.corpus); !made) return refuse(tool, made.error());
-    if (!flags.out.empty() || flags.json)
+    if (!flags.out.empty() || flags.json) {
         options->build =
             build_identity(command, program::module_files({command.begin(), command.end()}));
+    }
     const InterruptGuard guard;
     const Result<SweepReport> report = carry_out(flags, *options, protocol, *scenario);
     if (!report) return refuse(tool, report.error());

@@ -125,9 +125,10 @@ Result<void> NodeServer::start(const JsonValue& event) {
         .seed = member_of(event, "seed").integer, .nodes = static_cast<std::uint32_t>(nodes)};
     for (const JsonValue& setting : member_of(event, "settings").children)
         scenario.settings.push_back({setting.name, setting.integer});
-    if (const JsonValue* members = event.find("members"))
+    if (const JsonValue* members = event.find("members")) {
         scenario.settings.push_back(
             {std::string(program::members_setting), members->children.size()});
+    }
     host_.reset();
     world_ = std::make_unique<NodeWorld>();
     world_->scenario = std::move(scenario);

@@ -171,9 +171,10 @@ void add_paths(HostVerdict& verdict, std::span<const ChosenPath> chosen, const P
             if (listener_of(one.address) == listener) path = one;
         verdict.paths.push_back(path);
         if (answer != Fitness::unknown) decided.push_back(path);
-        if (answer == Fitness::yes)
+        if (answer == Fitness::yes) {
             verdict.network_measured_s =
                 std::max(verdict.network_measured_s, campaign_start_s(run->campaign));
+        }
         if (run == own || path.fitness.answer == Fitness::yes) continue;
         Check row = answer_row(
             is_damaged(measured) ? damaged_row : "peer_path", "Path to " + path.address,

@@ -77,9 +77,10 @@ class Searcher {
             "{}: searching with {} in each run, {} at once", report_.name,
             only_points() ? "one fault" : fmt::format("up to {} random faults", options_.faults),
             strings::counted(trials_.jobs(), "run")));
-        if (!listed_ && std::ranges::count(kinds_, Effect::power, &Kind::effect) > 0)
+        if (!listed_ && std::ranges::count(kinds_, Effect::power, &Kind::effect) > 0) {
             options_.run.progress(
                 "the faults include power cuts; --weights power=0 leaves them out");
+        }
         if (!report_.node_names.empty())
             options_.run.progress("nodes: " + names_legend(report_.node_names));
         while (found_.size() < (options_.keep_going ? failures_max : 1) && !gave_up()) {

@@ -184,11 +184,12 @@ std::string failure_text(const SearchFailure& failure, const SearchReport& repor
         text += fmt::format(
             "  another schedule, with {}: {}\n", counted(other->faults, "fault"), share(*other));
     }
-    if (2 * failure.reruns.reproduced < failure.reruns.count)
+    if (2 * failure.reruns.reproduced < failure.reruns.count) {
         text +=
             report.loopback
                 ? "  the test itself may be flaky, or depend on what earlier runs left behind\n"
                 : "  a pass does not show a fix; another --seed may find a more reliable failure\n";
+    }
     if (failure.cuts_power)
         text += "  if the servers need not survive a power cut, search with --weights power=0\n";
     if (const auto& real = failure.on_ext4) {

@@ -137,9 +137,10 @@ std::string error_remedy(const Model& model, const Cause& cause, const std::stri
             return "report the error, and leave out " + call_text(model, cause.witness) +
                    "; keep the old data until its replacement is durable";
         }
-        if (op.error == 0)
+        if (op.error == 0) {
             return "check how much was written, and write exactly the bytes that are left or "
                    "report an error";
+        }
         // A library such as libuv tries the rest, and then returns the short count.
         if (cause.culprit != model.first_error()) {
             return "check the count as well as the error, and finish or remove a partial write "

@@ -56,9 +56,10 @@ class Fates {
     void replace(std::size_t index) {
         if (!is_link_fault(config_->faults[index].kind)) return;
         const std::uint32_t id = config_->fault_id(index);
-        for (LinkFault& fault : faults_)
+        for (LinkFault& fault : faults_) {
             if (fault.id() == id)
                 fault = LinkFault(config_->faults[index], id, *config_, *members_);
+        }
         put_rates_first();
     }
 
