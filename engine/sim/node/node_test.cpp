@@ -264,10 +264,10 @@ TEST(Roles, OneRunResolvesThemAllAsRepeatedRunsWould) {
         Case resolved = run;
         aim_faults(counted, resolved);
         EXPECT_EQ(started, runs);
-        std::set<NodeId> struck;
+        std::set<NodeId> targets;
         for (const Fault& fault : resolved.scenario.faults)
-            struck.insert(fault.a.begin(), fault.a.end());
-        EXPECT_GT(struck.size(), 1U);
+            targets.insert(fault.a.begin(), fault.a.end());
+        EXPECT_GT(targets.size(), 1U);
         return scenario::write_scenario(resolved.scenario);
     };
     EXPECT_EQ(aimed(false, 1), aimed(true, 20));
