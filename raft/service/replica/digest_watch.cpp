@@ -48,6 +48,7 @@ raft::Index DigestWatch::confirmed(const raft::Configuration& members, raft::Nod
     raft::Index index = raft::committed_index(members, agreed, scratch_);
     for (const auto& [member, peer] : peers_)
         index = std::max(index, std::min(peer.agrees_at, peer.confirmed));
+    confirmed_ = std::max(confirmed_, index);
     return index;
 }
 
@@ -59,12 +60,14 @@ void DigestWatch::settle(raft::NodeId member, Peer& peer, const Heard& report) {
     ++comparisons_;
     if (digests_[digests_.size() - 1 - age] == report.digest) {
         peer.agrees_at = report.applied;
-        peer.differs_at = 0;
-    } else if (peer.differs_at == 0) {
-        peer.differs_at = report.applied;
-        log_event(
-            LogLevel::error, "state digests differ", {{"peer", member}, {"index", report.applied}});
+        peer.differs_at = peer.last_differs_at = 0;
+        return;
     }
+    peer.last_differs_at = report.applied;
+    if (peer.differs_at != 0) return;
+    peer.differs_at = report.applied;
+    log_event(
+        LogLevel::error, "state digests differ", {{"peer", member}, {"index", report.applied}});
 }
 
 void DigestWatch::compare(const raft::Configuration& members, raft::NodeId self) {
@@ -75,12 +78,13 @@ void DigestWatch::compare(const raft::Configuration& members, raft::NodeId self)
             settle(member, peer, pending.front());
         if (members.is_voter(member)) differs_at_ = std::max(differs_at_, peer.differs_at);
     }
+    // A voter that a quorum has outvoted may come back with the right program.
     const auto may_agree = [this](raft::NodeId voter) {
-        return !peers_.contains(voter) || peers_.at(voter).differs_at == 0;
+        return !peers_.contains(voter) || peers_.at(voter).last_differs_at <= confirmed_;
     };
     const auto agrees = [&](raft::NodeId voter) {
         if (voter == self) return true;
-        return peers_.contains(voter) && may_agree(voter) &&
+        return peers_.contains(voter) && peers_.at(voter).differs_at == 0 &&
                peers_.at(voter).agrees_at >= differs_at_;
     };
     if (differs_at_ == 0 || raft::has_quorum(members, agrees)) {

@@ -54,6 +54,7 @@ class DigestWatch {
         std::deque<Heard> pending{}; // not compared yet, by rising index
         raft::Index agrees_at = 0;   // the latest match
         raft::Index differs_at = 0;  // the first mismatch after it, or 0
+        raft::Index last_differs_at = 0;
         raft::Index confirmed = 0;
     };
 
@@ -64,6 +65,7 @@ class DigestWatch {
     std::map<raft::NodeId, Peer> peers_{};
     Verdict verdict_ = Verdict::agreed;
     raft::Index differs_at_ = 0;
+    raft::Index confirmed_ = 0; // the highest result of confirmed()
     std::uint64_t comparisons_ = 0;
     std::vector<raft::Index> scratch_{};
 };

@@ -40,6 +40,26 @@ struct ServiceDivergence : Service {
     }
 };
 
+TEST(ServiceDigests, AVoterThatWasOutvotedEarlierDoesNotOutvoteUsLater) {
+    const raft::Configuration members =
+        raft::make_configuration(std::vector<raft::NodeId>{1, 2, 3});
+    DigestWatch watch;
+    watch.record(1, 10);
+    watch.hear(1, {.applied = 1, .digest = 10});
+    watch.hear(2, {.applied = 1, .digest = 11});
+    watch.compare(members, 3);
+    ASSERT_EQ(watch.confirmed(members, 3), 1U);
+
+    watch.record(2, 20);
+    watch.hear(1, {.applied = 2, .digest = 21});
+    watch.compare(members, 3);
+    EXPECT_EQ(watch.verdict(), DigestWatch::Verdict::disputed);
+
+    watch.hear(2, {.applied = 2, .digest = 21});
+    watch.compare(members, 3);
+    EXPECT_EQ(watch.verdict(), DigestWatch::Verdict::diverged);
+}
+
 TEST_F(ServiceDivergence, TheMinorityStopsServingAndStaysStopped) {
     restore_with_one_odd(3);
     start(1);
