@@ -150,9 +150,11 @@ TEST_F(ServiceMachine, ALeaderReplicatesDuringItsCopyAndServesDuringItsSnapshot)
     ASSERT_TRUE(user().command("a").ok());
     ASSERT_TRUE(eventually([&] { return status().quota_used_bytes > 0; })); // the first check
     const std::uint64_t term = status().term;
-    controls.copy.closed = controls.snapshot.closed = true;
+    // A state check may begin at any time, and must not stop between the two gates.
+    controls.copy.closed = true;
     auto backup = back_up("backup");
     ASSERT_TRUE(eventually([&] { return controls.copy.waiting == 1; }));
+    controls.snapshot.closed = true;
     const std::uint64_t copied_at = status().applied;
     client::Connection connection = connect(node().client);
     connection.send({.id = 1, .op = Op::command, .value = "b"});
@@ -161,17 +163,23 @@ TEST_F(ServiceMachine, ALeaderReplicatesDuringItsCopyAndServesDuringItsSnapshot)
     EXPECT_EQ(status().applied, copied_at);
 
     controls.copy.open();
-    EXPECT_EQ(connection.receive(patience())->value, "ab");
+    const wire::Response second = *connection.receive(patience());
+    EXPECT_EQ(second.value, "ab");
     ASSERT_TRUE(eventually([&] { return controls.snapshot.waiting == 1; }));
-    EXPECT_EQ(user().command("c").value, "abc");
+    const client::Reply third = user().command("c");
+    EXPECT_EQ(third.value, "abc");
     EXPECT_EQ(user().query("").value, "abc");
     controls.snapshot.open();
     ASSERT_TRUE(backup.get());
     EXPECT_EQ(status().term, term);
+    const std::uint64_t saved = status().snapshot_index; // copied_at, unless a check came first
     for (const std::uint64_t id : {1U, 2U, 3U})
         stop(id);
     restore("backup");
-    EXPECT_EQ(user().query("").value, "a");
+    EXPECT_EQ(
+        user().query("").value, saved < second.index  ? "a"
+                                : saved < third.index ? "ab"
+                                                      : "abc");
 }
 
 TEST_F(ServiceMachine, AMachineWithoutACopyWaitsForItsSnapshot) {
