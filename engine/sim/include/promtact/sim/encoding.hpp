@@ -89,15 +89,13 @@ concept OnlyNumbers = requires {
 
 template <class T>
 constexpr bool is_plain() {
-    if constexpr (!std::is_trivially_copyable_v<T>) {
-        return false;
-    } else if constexpr (OnlyNumbers<T>) {
-        return true;
-    } else if constexpr (std::is_aggregate_v<T> && !std::is_union_v<T>) {
+    constexpr bool is_struct =
+        std::is_trivially_copyable_v<T> && std::is_aggregate_v<T> && !std::is_union_v<T>;
+    if constexpr (is_struct && !OnlyNumbers<T>) {
         // The union may be that of a std::optional. A reference member prevents assignment.
         return std::is_copy_assignable_v<T> && has_plain_members<T>();
     } else {
-        return false;
+        return OnlyNumbers<T>;
     }
 }
 
