@@ -26,7 +26,8 @@ GitHistory::Answer GitHistory::git(std::vector<std::string> arguments) const {
                                    "-c",           "core.quotePath=false",
                                    "-c",           "core.fsmonitor=false"};
     words.insert(words.end(), arguments.begin(), arguments.end());
-    auto ran = process::run({.argv = std::move(words)});
+    // A list of commits takes 41 bytes for each, so 1 GiB holds 26 million.
+    auto ran = process::run({.argv = std::move(words)}, {.output_max = std::size_t{1} << 30});
     if (!ran) return {};
     return {.status = ran->exit_code, .output = std::move(ran->out)};
 }
@@ -40,16 +41,26 @@ bool GitHistory::has_commit(std::string_view commit) {
     return has;
 }
 
+// Git is asked once, because each start costs more the more results this process has loaded.
+const GitHistory::Lineage& GitHistory::lineage() {
+    if (lineage_) return *lineage_;
+    Lineage& found = lineage_.emplace();
+    const Answer listed = git({"rev-list", "--ignore-missing", "HEAD", "--"});
+    if (listed.status != 0) return found;
+    std::istringstream stream(listed.output);
+    for (std::string commit; std::getline(stream, commit);)
+        found.commits.insert(commit);
+    found.read = true;
+    found.complete = git({"rev-parse", "--is-shallow-repository"}).output.starts_with("false");
+    return found;
+}
+
 gates::Ancestry GitHistory::ancestry(std::string_view commit) {
-    if (!has_commit(commit)) {
-        // In a full clone a missing commit is a stranger; a shallow one cannot know.
-        const Answer shallow = git({"rev-parse", "--is-shallow-repository"});
-        const bool full = shallow.status == 0 && shallow.output.starts_with("false");
-        return full ? gates::Ancestry::stranger : gates::Ancestry::unknown;
-    }
-    const Answer answer = git({"merge-base", "--is-ancestor", std::string(commit), "HEAD"});
-    if (answer.status == 0) return gates::Ancestry::ancestor;
-    return answer.status == 1 ? gates::Ancestry::stranger : gates::Ancestry::unknown;
+    const Lineage& head = lineage();
+    if (head.commits.contains(commit)) return gates::Ancestry::ancestor;
+    // In a full clone a missing commit is a stranger; a shallow one cannot know.
+    const bool unrelated = head.complete || (head.read && has_commit(commit));
+    return unrelated ? gates::Ancestry::stranger : gates::Ancestry::unknown;
 }
 
 std::optional<std::vector<std::string>>

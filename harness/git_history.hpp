@@ -7,6 +7,7 @@
 #include <filesystem>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -30,10 +31,17 @@ class GitHistory final : public gates::History {
         int status = -1; // exit status; -1 when git could not be run
         std::string output{};
     };
+    struct Lineage {
+        std::set<std::string, std::less<>> commits{}; // HEAD and its ancestors
+        bool read = false;
+        bool complete = false; // the clone is not shallow
+    };
     [[nodiscard]] Answer git(std::vector<std::string> arguments) const;
     bool has_commit(std::string_view commit);
+    const Lineage& lineage();
 
     std::filesystem::path root_;
+    std::optional<Lineage> lineage_{};
     std::map<std::string, bool, std::less<>> known_{}; // commits asked for before
 };
 

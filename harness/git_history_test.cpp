@@ -86,6 +86,20 @@ TEST_F(GitHistoryTest, TellsAncestorsFromStrangers) {
     EXPECT_EQ(history_->ancestry(std::string(40, '0')), gates::Ancestry::stranger);
 }
 
+TEST_F(GitHistoryTest, AShallowCloneDoesNotKnowTheCommitsThatItLacks) {
+    repository_->write(".git/shallow", repository_->second + "\n");
+    EXPECT_EQ(history_->ancestry(repository_->second), gates::Ancestry::ancestor);
+    EXPECT_EQ(history_->ancestry(repository_->side), gates::Ancestry::stranger);
+    EXPECT_EQ(history_->ancestry(std::string(40, '0')), gates::Ancestry::unknown);
+}
+
+TEST_F(GitHistoryTest, ReadsTheHistoryOnlyOnce) {
+    EXPECT_EQ(history_->ancestry(repository_->second), gates::Ancestry::ancestor);
+    fs::remove_all(repository_->root() / ".git");
+    EXPECT_EQ(history_->ancestry(repository_->first), gates::Ancestry::ancestor);
+    EXPECT_EQ(history_->ancestry(repository_->side), gates::Ancestry::stranger);
+}
+
 TEST_F(GitHistoryTest, ListsWhatChangedUnderTheFoldersOnly) {
     EXPECT_THAT(*history_->changed_since(repository_->first, {"uring"}), IsEmpty());
     EXPECT_THAT(
