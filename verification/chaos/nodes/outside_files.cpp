@@ -7,6 +7,7 @@
 #include <fcntl.h>
 #include <sys/fanotify.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include <promtact/base/error_text.hpp>
@@ -146,7 +147,9 @@ void OutsideFiles::note(const UniqueFd& fd, std::uint64_t mask) {
     struct statx status {};
     ::statx(fd.get(), "", AT_EMPTY_PATH, STATX_BASIC_STATS | STATX_BTIME, &status);
     if (!S_ISREG(status.stx_mode)) return;
-    const Identity identity(status.stx_ino, outside::ns_of(status.stx_btime));
+    struct statvfs system {};
+    ::fstatvfs(fd.get(), &system);
+    const Identity identity({system.f_fsid, status.stx_ino}, outside::ns_of(status.stx_btime));
     if (files_.size() >= outside::files_max && !files_.contains(identity)) {
         gap_ = "a node used more than 200000 files";
         return;

@@ -52,7 +52,10 @@ class OutsideFiles {
         bool cut = false;    // it had data at a power cut
         bool wiped = false;
     };
-    using Identity = std::pair<std::uint64_t, std::int64_t>; // the inode, and its time of birth
+    // The file system's ID and the inode's number. Unlike the device number, that ID stays the same
+    // when an overlay is mounted again.
+    using Inode = std::pair<std::uint64_t, std::uint64_t>;
+    using Identity = std::pair<Inode, std::int64_t>; // the inode, and its time of birth
 
     void note(const UniqueFd& fd, std::uint64_t mask);
     [[nodiscard]] bool is_rewritten_at_start(const std::string& path, std::uint64_t size) const;
@@ -70,7 +73,7 @@ class OutsideFiles {
     bool restarted_ = false;                               // under load
     std::map<std::string, std::uint64_t> startup_sizes_{}; // of the files written before the load
     std::map<Identity, File> files_{};
-    std::set<std::uint64_t> inherited_{}; // by inode alone, since a copy-up is a new birth
+    std::set<Inode> inherited_{}; // by inode alone, since a copy-up is a new birth
 };
 
 } // namespace promtact::chaos

@@ -52,6 +52,13 @@ class OutsideFiles(Case):
                                        faults=({**POWER, "times": 2},)),
                         code, f": `/tmp/log`{names}\n", f"verdict: {verdict}")
 
+    def test_files_of_two_file_systems_are_told_apart(self) -> None:
+        # Both count their inodes from 1, and many files are born within one tick of the clock.
+        write = "t=tmp; for i in $(seq 200); do echo >/$t/$i; echo >$i; done"
+        self.finish(self.run_nodes(":", write, ":", starts=1), 0)
+        self.assertCountEqual([file["path"] for file in self.report()["outside_files"]],
+                              [f"{top}/{i}" for top in ("/tmp", self.far) for i in range(1, 201)])
+
     def test_a_failure_that_shared_or_earlier_data_explains_is_withdrawn(self) -> None:
         self.finish(self.run_nodes(":", "echo >>db; read v <db", "false", nodes=2), 1,
                     "verdict: invalid", "several nodes shared")
