@@ -44,7 +44,7 @@ bool GitHistory::has_commit(std::string_view commit) {
 // Git is asked once, because each start costs more the more results this process has loaded.
 const GitHistory::Lineage& GitHistory::lineage() {
     if (lineage_) return *lineage_;
-    Lineage& found = lineage_.emplace();
+    Lineage& found = lineage_.emplace(Lineage{});
     const Answer listed = git({"rev-list", "--ignore-missing", "HEAD", "--"});
     if (listed.status != 0) return found;
     std::istringstream stream(listed.output);
