@@ -44,7 +44,6 @@ function(promtact_gate id)
   target_sources(${target} PRIVATE ${id}/gate.cpp ${arg_SOURCES})
   set_source_files_properties(${id}/gate.cpp ${arg_SOURCES} PROPERTIES UNITY_GROUP "${arg_GROUP}")
   promtact_use(PRIVATE promtact_gate_catalog ${arg_DEPENDS})
-  set_property(GLOBAL APPEND PROPERTY PROMTACT_LINKS_gate_catalog ${arg_DEPENDS})
   set_property(GLOBAL APPEND PROPERTY PROMTACT_GATES ${id})
   promtact_test(gate_${id} KIND ${arg_KIND} SLOW "${arg_SLOW}" FILES ${id}/gate_test.cpp
                 DEPENDS promtact::gate_catalog promtact::gates promtact::base ${arg_DEPENDS})

@@ -10,6 +10,12 @@ if(PROJECT_IS_TOP_LEVEL)
   set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME runtime)
 endif()
 
+# The libraries that a page, an example or a template names. They are installed with all that they link.
+set(PROMTACT_DOCUMENTED_LIBRARIES
+    base_pure base uring uring_testing ebpf netns engine consistency lin sim_main sim_libc
+    wal wal_tools wal_uring wal_testing raft raft_kv raft_sim raft_store raft_wire client
+    raft_service service_main service_sim gates)
+
 # promtact finds its helper programs from its own path.
 cmake_path(SET PROMTACT_LIBEXEC NORMALIZE "${CMAKE_INSTALL_BINDIR}/../libexec/promtact")
 # Install-time code that sets doc and libexec to the paths that users will see. CPack stages /usr in the build tree.
@@ -67,6 +73,26 @@ function(promtact_write_umbrella_pkg_config libraries)
   install(FILES "${PROJECT_BINARY_DIR}/pc/promtact.pc" DESTINATION "${CMAKE_INSTALL_LIBDIR}/pkgconfig")
 endfunction()
 
+# Sets `result` to the documented libraries of this build and those that they link, in the order of their definition.
+function(promtact_installed_libraries result)
+  set(needed ${PROMTACT_DOCUMENTED_LIBRARIES})
+  set(open ${needed})
+  while(open)
+    list(POP_FRONT open name)
+    get_property(links GLOBAL PROPERTY PROMTACT_LINKS_${name})
+    foreach(link IN LISTS links)
+      if(link MATCHES "^promtact::(.+)$" AND NOT CMAKE_MATCH_1 IN_LIST needed)
+        list(APPEND needed ${CMAKE_MATCH_1})
+        list(APPEND open ${CMAKE_MATCH_1})
+      endif()
+    endforeach()
+  endwhile()
+  get_property(libraries GLOBAL PROPERTY PROMTACT_LIBRARIES)
+  list(JOIN needed "|" pattern)
+  list(FILTER libraries INCLUDE REGEX "^(${pattern})$")
+  set(${result} "${libraries}" PARENT_SCOPE)
+endfunction()
+
 # Called once, after every unit.
 function(promtact_install_package)
   if(NOT PROMTACT_INSTALL)
@@ -74,11 +100,11 @@ function(promtact_install_package)
   endif()
   install(FILES "${PROJECT_SOURCE_DIR}/LICENSE" "${PROJECT_SOURCE_DIR}/NOTICE"
           DESTINATION "${CMAKE_INSTALL_DATADIR}/doc/promtact")
+  promtact_installed_libraries(libraries)
   if(PROJECT_IS_TOP_LEVEL)
     include(PromtactPackage)
     set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME dev)
   endif()
-  get_property(libraries GLOBAL PROPERTY PROMTACT_LIBRARIES)
   get_property(header_dirs GLOBAL PROPERTY PROMTACT_HEADER_DIRS)
   promtact_install_headers("${header_dirs}")
 
@@ -91,14 +117,6 @@ function(promtact_install_package)
     promtact_write_pkg_config(${name} "${links}")
   endforeach()
   promtact_write_umbrella_pkg_config("${libraries}")
-  if(TARGET promtact_figure_lint)
-    string(CONFIGURE [[
-get_filename_component(prefix "${CMAKE_INSTALL_PREFIX}/" ABSOLUTE)
-get_filename_component(libdir "@CMAKE_INSTALL_LIBDIR@" ABSOLUTE BASE_DIR "${prefix}")
-execute_process(COMMAND "@CMAKE_AR@" rs "$ENV{DESTDIR}${libdir}/$<TARGET_FILE_NAME:promtact_gates>"
-                        "$<TARGET_OBJECTS:promtact_figure_lint>" COMMAND_ERROR_IS_FATAL ANY)]] append @ONLY)
-    install(CODE "${append}")
-  endif()
 
   set(destination "${CMAKE_INSTALL_LIBDIR}/cmake/promtact")
   install(EXPORT promtactTargets NAMESPACE promtact:: DESTINATION "${destination}")

@@ -72,11 +72,10 @@ case $mode in
     read -ra flags < <(pkg-config --cflags --libs promtact-base)
     "${CXX:-g++}" "$examples/consumer_find_package/latency.cpp" -o "$work/latency" "${flags[@]}"
     "$work/latency"
-    # This function enters its archive only when that is installed.
     read -ra flags < <(pkg-config --cflags --libs promtact-gates)
-    "${CXX:-g++}" -include promtact/gates/figure_lint.hpp -o "$work/figures" -xc++ - "${flags[@]}" \
-      <<<'int main() { return promtact::gates::typed_figures("in 7 ms", {}, false).size() != 1; }'
-    "$work/figures"
+    "${CXX:-g++}" -include promtact/gates/qualification.hpp -o "$work/qualify" -xc++ - "${flags[@]}" \
+      <<<'int main(int, char** argv) { return promtact::gates::qualify_storage(argv[1], {}).qualified; }'
+    "$work/qualify" "$work"
     pkg-config --exists --print-errors promtact
     ;;
   fetchcontent)

@@ -28,21 +28,11 @@ if(NOT TARGET promtact_gates) # left out, inside a project that lacks a dependen
 endif()
 promtact_library_versions(promtact_gates)
 
-# Released, but no program calls it. promtact_install_package() adds it to the installed archive.
-if(PROJECT_IS_TOP_LEVEL)
-  add_library(promtact_figure_lint OBJECT evidence/figure_lint.cpp)
-  promtact_settings(promtact_figure_lint)
-  promtact_cold(promtact_figure_lint)
-  promtact_use(PRIVATE promtact_figure_lint promtact::gates)
-else()
-  target_sources(promtact_gates PRIVATE evidence/figure_lint.cpp)
-endif()
-
 promtact_test(gates FILES evidence/format_test.cpp record/record_test.cpp record/schema_test.cpp
   host/host_facts_test.cpp record/campaign_test.cpp runner/runner_test.cpp runner/runner_kill_test.cpp
   evidence/freshness_test.cpp record/result_folders_test.cpp evidence/compare_test.cpp evidence/evidence_test.cpp
-  evidence/evidence_check_test.cpp evidence/scoreboard_test.cpp evidence/figure_lint_test.cpp
+  evidence/evidence_check_test.cpp evidence/scoreboard_test.cpp
   evidence/svg_chart_test.cpp evidence/evidence_accept_test.cpp report/summary_test.cpp
   report/network_summary_test.cpp evidence/checkout_path_test.cpp
   report/host_verdict_test.cpp verdict/choice_test.cpp
-  DEPENDS promtact::gates $<TARGET_NAME_IF_EXISTS:promtact_figure_lint>)
+  DEPENDS promtact::gates)

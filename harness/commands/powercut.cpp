@@ -24,7 +24,7 @@
 #include <promtact/base/text.hpp>
 #include <promtact/chaos/run.hpp>
 #include <promtact/durability/rootless.hpp>
-#include <promtact/durability/run.hpp>
+#include <promtact/durability/runner.hpp>
 #include <promtact/harness/conclusion.hpp>
 #include <promtact/harness/flags.hpp>
 #include <promtact/harness/long_run.hpp>

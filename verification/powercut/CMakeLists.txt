@@ -23,7 +23,6 @@ if(TARGET promtact_posix)
   if(TARGET PkgConfig::DW)
     target_sources(promtact_posix PRIVATE stacks/dwarf/binary.cpp stacks/dwarf/elf_file.cpp stacks/dwarf/lines.cpp)
     promtact_use(PRIVATE promtact_posix ZLIB::ZLIB) # which libdw needs too
-    set_property(GLOBAL APPEND PROPERTY PROMTACT_LINKS_posix ZLIB::ZLIB)
   endif()
 endif()
 promtact_test(posix FILES model/draw_test.cpp model/model_test.cpp model/observe_test.cpp model/rare_work_test.cpp

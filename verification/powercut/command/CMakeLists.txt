@@ -17,12 +17,6 @@ promtact_library(durability UNIT verification/powercut/command
           trial/outside_control.cpp
   DEPENDS promtact::base promtact::powercut promtact::sandbox
   PRIVATE promtact::netns promtact::posix Threads::Threads fmt::fmt)
-# Programs written for 0.2 and 0.3 may reach promtact::chaos through this target.
-target_link_libraries(promtact_durability INTERFACE $<INSTALL_INTERFACE:promtact::chaos>)
-if(NOT PROJECT_IS_TOP_LEVEL)
-  target_link_libraries(promtact_durability INTERFACE promtact::chaos)
-endif()
-set_property(GLOBAL APPEND PROPERTY PROMTACT_LINKS_durability promtact::chaos)
 promtact_test(durability FILES accepted_test.cpp order_test.cpp plan_test.cpp verdict_test.cpp
   DEPENDS promtact::durability promtact::posix)
 promtact_test(durability KIND kernel SLOW "AtEachStep" FILES command_test.cpp search_test.cpp
