@@ -10,15 +10,15 @@ if(CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64)
                               SKIP_PRECOMPILE_HEADERS ON)
 endif()
 
-# Snapshots and importers: the part of promtact::wal that is not the log itself.
+# Snapshots and the importer: the part of promtact::wal that is not the log itself.
 if(TARGET promtact_wal) # left out where a dependency of base is missing
-  target_sources(promtact_wal PRIVATE legacy/import_backup.cpp legacy/import_log.cpp legacy/import_snapshot.cpp
+  target_sources(promtact_wal PRIVATE legacy/import_log.cpp
     snapshot/snapshot_decoder.cpp snapshot/snapshot_error.cpp snapshot/snapshot_format.cpp snapshot/snapshot_pump.cpp
     snapshot/snapshot_scan.cpp snapshot/snapshot_store.cpp snapshot/snapshot_writer.cpp snapshot/snapshot_zstd.cpp)
 endif()
 promtact_use_if_present(wal PkgConfig::ZSTD PROMTACT_HAVE_ZSTD)
-promtact_test(wal_snapshot FILES legacy/import_backup_test.cpp legacy/import_log_test.cpp
-  legacy/import_snapshot_test.cpp snapshot/snapshot_crash_test.cpp snapshot/snapshot_error_test.cpp
+promtact_test(wal_snapshot FILES legacy/import_log_test.cpp
+  snapshot/snapshot_crash_test.cpp snapshot/snapshot_error_test.cpp
   snapshot/snapshot_format_test.cpp snapshot/snapshot_resume_test.cpp snapshot/snapshot_store_test.cpp
   snapshot/snapshot_stream_test.cpp
   DEPENDS promtact::wal)
