@@ -25,6 +25,7 @@
 #include <netlink/route/neighbour.h>
 
 #include <promtact/base/kill_point.hpp>
+#include <promtact/base/text.hpp>
 #include <promtact/netns/link.hpp>
 
 #include "message_internal.hpp"
@@ -37,16 +38,11 @@ constexpr std::chrono::seconds ready_within{5};
 constexpr std::uint8_t operstate_up = 6;
 
 std::string draw_run_alias() {
-    std::array<std::uint8_t, 8> bits{};
+    std::array<std::byte, 8> bits{};
     // getrandom(2) of up to 256 bytes is never short and cannot fail once the pool is ready.
     const auto drawn = ::getrandom(bits.data(), bits.size(), 0);
     PROMTACT_ASSERT(drawn == static_cast<ssize_t>(bits.size()));
-    std::string text = "promtact:";
-    for (const std::uint8_t byte : bits) {
-        text += "0123456789abcdef"[byte >> 4];
-        text += "0123456789abcdef"[byte & 15];
-    }
-    return text;
+    return "promtact:" + strings::hex(bits);
 }
 
 /// An index of its own for every link of this process. With the kernel's choice both ends would get

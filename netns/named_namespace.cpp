@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include <promtact/base/kill_point.hpp>
+#include <promtact/base/text.hpp>
 #include <promtact/netns/named_namespace.hpp>
 
 #include "claim_internal.hpp"
@@ -19,15 +20,10 @@ namespace promtact::netns {
 namespace {
 
 std::string draw_marker() {
-    std::array<std::uint8_t, 16> bits{};
+    std::array<std::byte, 16> bits{};
     const auto drawn = ::getrandom(bits.data(), bits.size(), 0);
     PROMTACT_ASSERT(drawn == static_cast<ssize_t>(bits.size()));
-    std::string text;
-    for (const std::uint8_t byte : bits) {
-        text += "0123456789abcdef"[byte >> 4];
-        text += "0123456789abcdef"[byte & 15];
-    }
-    return text;
+    return strings::hex(bits);
 }
 
 std::string descriptor_path(int fd) {

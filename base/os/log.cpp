@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
+#include <array>
 #include <atomic>
 #include <mutex>
 #include <utility>
@@ -11,6 +12,7 @@
 #include <promtact/base/bytes.hpp>
 #include <promtact/base/clock.hpp>
 #include <promtact/base/log.hpp>
+#include <promtact/base/text.hpp>
 
 namespace promtact {
 namespace {
@@ -56,9 +58,7 @@ void append_value(std::string& line, std::string_view text) {
         } else if (c == '\n') {
             line += "\\n";
         } else if (code < 0x20 || code == 0x7f) {
-            line += "\\x";
-            line += "0123456789abcdef"[code >> 4];
-            line += "0123456789abcdef"[code & 0xfU];
+            line += "\\x" + strings::hex(std::array{std::byte{code}});
         } else {
             line += c;
         }

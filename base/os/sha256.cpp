@@ -11,6 +11,7 @@
 #include <promtact/base/bytes.hpp>
 #include <promtact/base/sha256.hpp>
 #include <promtact/base/sys.hpp>
+#include <promtact/base/text.hpp>
 #include <promtact/base/unique_fd.hpp>
 
 namespace promtact {
@@ -19,13 +20,6 @@ namespace {
 struct ContextFree {
     void operator()(EVP_MD_CTX* context) const noexcept { EVP_MD_CTX_free(context); }
 };
-
-int hex_value(char c) noexcept {
-    if (c >= '0' && c <= '9') return c - '0';
-    if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-    if (c >= 'A' && c <= 'F') return c - 'A' + 10;
-    return -1;
-}
 
 } // namespace
 
@@ -87,25 +81,12 @@ Result<Sha256Digest> sha256_file(const std::filesystem::path& path) {
 }
 
 std::string to_hex(const Sha256Digest& digest) {
-    std::string text;
-    for (const std::byte byte : digest) {
-        const auto value = std::to_integer<unsigned>(byte);
-        text += "0123456789abcdef"[value >> 4];
-        text += "0123456789abcdef"[value & 0xfU];
-    }
-    return text;
+    return strings::hex(digest);
 }
 
 Result<Sha256Digest> parse_sha256(std::string_view text) {
     Sha256Digest digest{};
-    bool good = text.size() == 2 * digest.size();
-    for (std::size_t i = 0; good && i < digest.size(); ++i) {
-        const int high = hex_value(text[2 * i]);
-        const int low = hex_value(text[2 * i + 1]);
-        good = high >= 0 && low >= 0;
-        if (good) digest[i] = static_cast<std::byte>(high * 16 + low);
-    }
-    if (!good) {
+    if (!strings::from_hex(text, digest)) {
         return Error{
             Errc::invalid_argument, 0,
             "\"" + std::string(text.substr(0, 70)) + "\" is not 64 hexadecimal digits"};

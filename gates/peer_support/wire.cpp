@@ -2,7 +2,6 @@
 // Copyright the Promtact authors
 #include <algorithm>
 #include <cerrno>
-#include <charconv>
 #include <chrono>
 
 #include <sys/random.h>
@@ -10,6 +9,7 @@
 #include <promtact/base/bytes.hpp>
 #include <promtact/base/read_file.hpp>
 #include <promtact/base/sha256.hpp>
+#include <promtact/base/text.hpp>
 
 #include "wire_internal.hpp"
 
@@ -68,16 +68,9 @@ std::optional<Message> decode(std::span<const std::byte> bytes, const Token& tok
 }
 
 Result<Token> parse_token(std::string_view text) {
-    const Error malformed{Errc::invalid_argument, 0, "a token is 32 hexadecimal digits"};
     Token token{};
-    if (text.size() != 2 * token.size()) return malformed;
-    for (std::size_t i = 0; i < token.size(); ++i) {
-        const char* const digits = text.data() + 2 * i;
-        std::uint8_t value = 0;
-        if (std::from_chars(digits, digits + 2, value, 16).ptr != digits + 2) return malformed;
-        token[i] = std::byte{value};
-    }
-    return token;
+    if (strings::from_hex(text, token)) return token;
+    return Error{Errc::invalid_argument, 0, "a token is 32 hexadecimal digits"};
 }
 
 Result<std::uint64_t> random_id() {

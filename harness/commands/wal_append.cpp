@@ -6,6 +6,7 @@
 #include <optional>
 
 #include <promtact/base/json_writer.hpp>
+#include <promtact/base/text.hpp>
 #include <promtact/harness/flags.hpp>
 #include <promtact/wal/fill.hpp>
 
@@ -32,28 +33,15 @@ struct Given {
     std::uint64_t schema = 0;
 };
 
-std::optional<unsigned> digit(char c) {
-    if (c >= '0' && c <= '9') return static_cast<unsigned>(c - '0');
-    if (c >= 'a' && c <= 'f') return static_cast<unsigned>(c - 'a' + 10);
-    if (c >= 'A' && c <= 'F') return static_cast<unsigned>(c - 'A' + 10);
-    return std::nullopt;
-}
-
 /// Errors: format, naming the byte
 Result<std::vector<std::byte>> bytes_of_hex(std::string_view text) {
-    std::vector<std::byte> bytes;
-    for (std::size_t i = 0; i + 1 < text.size(); i += 2) {
-        const auto high = digit(text[i]);
-        const auto low = digit(text[i + 1]);
-        if (!high || !low) {
-            return Error{
-                Errc::format, 0,
-                "byte " + std::to_string(high ? i + 1 : i) + " of it is not a hexadecimal digit"};
-        }
-        bytes.push_back(static_cast<std::byte>(*high << 4U | *low));
-    }
-    if (text.size() % 2 != 0) return Error{Errc::format, 0, "an odd number of hexadecimal digits"};
-    return bytes;
+    std::vector<std::byte> bytes(text.size() / 2);
+    if (strings::from_hex(text, bytes)) return bytes;
+    const std::size_t bad = text.find_first_not_of("0123456789abcdefABCDEF");
+    if (bad >= 2 * bytes.size())
+        return Error{Errc::format, 0, "an odd number of hexadecimal digits"};
+    return Error{
+        Errc::format, 0, "byte " + std::to_string(bad) + " of it is not a hexadecimal digit"};
 }
 
 /// Appends, and says what became durable.

@@ -8,14 +8,15 @@
 #include <sys/random.h>
 
 #include <promtact/base/numbers.hpp>
+#include <promtact/base/text.hpp>
 #include <promtact/wire/identity.hpp>
 
 namespace promtact::wire {
 namespace {
 
 template <class T>
-bool parse_whole(std::string_view text, T& value, int base = 10) {
-    const auto parsed = std::from_chars(text.data(), text.data() + text.size(), value, base);
+bool parse_whole(std::string_view text, T& value) {
+    const auto parsed = std::from_chars(text.data(), text.data() + text.size(), value);
     return parsed.ec == std::errc{} && parsed.ptr == text.data() + text.size();
 }
 
@@ -27,13 +28,7 @@ bool is_host_character(unsigned char c) {
 
 Result<ClusterId> parse_cluster_id(std::string_view text) {
     ClusterId id{};
-    bool good = text.size() == 2 * id.size();
-    for (std::size_t i = 0; good && i < id.size(); ++i) {
-        std::uint8_t byte = 0;
-        good = parse_whole(text.substr(2 * i, 2), byte, 16);
-        id[i] = std::byte{byte};
-    }
-    if (good && id != ClusterId{}) return id;
+    if (strings::from_hex(text, id) && id != ClusterId{}) return id;
     return Error{
         Errc::invalid_argument, 0,
         detail::quoted(text) + " is not a cluster id (32 hexadecimal digits, not all zero)"};

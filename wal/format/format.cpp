@@ -5,6 +5,7 @@
 
 #include <promtact/base/bytes.hpp>
 #include <promtact/base/crc32c.hpp>
+#include <promtact/base/text.hpp>
 #include <promtact/wal/format.hpp>
 
 namespace promtact::wal {
@@ -166,11 +167,7 @@ std::string lsn_last_words() {
 }
 
 std::string segment_name(std::uint64_t segment, bool unfinished) {
-    constexpr std::string_view digits = "0123456789abcdef";
-    std::string name = "wal-0000000000000000";
-    for (std::size_t i = 0; i < 16; ++i)
-        name[4 + i] = digits[(segment >> (60 - 4 * i)) & 0xfU];
-    return name + (unfinished ? ".new" : ".seg");
+    return "wal-" + strings::hex(segment) + (unfinished ? ".new" : ".seg");
 }
 
 std::uint64_t parse_segment_name(std::string_view name, bool unfinished) noexcept {

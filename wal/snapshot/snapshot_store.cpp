@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <algorithm>
-#include <array>
 #include <bit>
 #include <charconv>
 #include <functional>
@@ -9,6 +8,7 @@
 #include <utility>
 
 #include <promtact/base/assert.hpp>
+#include <promtact/base/text.hpp>
 #include <promtact/wal/snapshot_store.hpp>
 
 #include "snapshot_store_internal.hpp"
@@ -152,13 +152,7 @@ Result<void> copy_leftover(
 } // namespace
 
 std::string snapshot_name(std::uint64_t generation) {
-    std::array<char, generation_digits> digits{};
-    const auto end =
-        std::to_chars(digits.data(), digits.data() + digits.size(), generation, 16).ptr;
-    const auto count = static_cast<std::size_t>(end - digits.data());
-    PROMTACT_ASSERT(count <= generation_digits);
-    return std::string(name_front) + std::string(generation_digits - count, '0') +
-           std::string(digits.data(), count) + std::string(name_back);
+    return std::string(name_front) + strings::hex(generation) + std::string(name_back);
 }
 
 std::optional<std::uint64_t> parse_snapshot_name(std::string_view name) noexcept {

@@ -5,18 +5,11 @@
 #include <fmt/format.h>
 
 #include <promtact/base/assert.hpp>
+#include <promtact/base/text.hpp>
 #include <promtact/wal/dump.hpp>
 
 namespace promtact::wal {
 namespace {
-
-void append_hex(std::string& text, std::span<const std::byte> bytes) {
-    constexpr std::string_view digits = "0123456789abcdef";
-    for (const std::byte byte : bytes) {
-        text += digits[std::to_integer<unsigned>(byte) >> 4U];
-        text += digits[std::to_integer<unsigned>(byte) & 15U];
-    }
-}
 
 class Dumper {
   public:
@@ -69,7 +62,7 @@ class Dumper {
             view.lsn, view.tag.type, view.tag.flags, view.tag.schema, view.payload.size());
         if (options_.payload) {
             text_ += options_.json ? ",\"payload\":\"" : "\n      ";
-            append_hex(text_, view.payload);
+            text_ += strings::hex(view.payload);
             if (options_.json) text_ += '"';
         }
         if (options_.json) text_ += '}';

@@ -3,7 +3,6 @@
 //
 // promtact ctl: reads, writes and administers a running cluster.
 #include <algorithm>
-#include <charconv>
 #include <fstream>
 
 #include <unistd.h>
@@ -78,15 +77,9 @@ exit codes:
 )";
 
 Result<std::string> from_hex(const std::string& word) {
-    std::string bytes;
-    for (std::size_t at = 0; at < word.size(); at += 2) {
-        std::uint8_t byte = 0;
-        const char* pair = word.data() + at;
-        if (at + 1 == word.size() || std::from_chars(pair, pair + 2, byte, 16).ptr != pair + 2)
-            return usage_error("--hex: " + shown(word) + " is not pairs of hexadecimal digits");
-        bytes += static_cast<char>(byte);
-    }
-    return bytes;
+    std::string bytes(word.size() / 2, '\0');
+    if (strings::from_hex(word, std::as_writable_bytes(std::span(bytes)))) return bytes;
+    return usage_error("--hex: " + shown(word) + " is not pairs of hexadecimal digits");
 }
 
 // Reads one byte beyond the limit, so that the client refuses the value instead of truncating it.

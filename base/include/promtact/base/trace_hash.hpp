@@ -5,6 +5,7 @@
 // value does not depend on the byte order or word size of the host.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <compare>
 #include <cstddef>
@@ -18,6 +19,7 @@
 
 #include <promtact/base/bytes.hpp>
 #include <promtact/base/result.hpp>
+#include <promtact/base/text.hpp>
 
 namespace promtact {
 
@@ -44,34 +46,20 @@ template <std::size_t N>
 
 /// 32 lower-case hexadecimal digits, most significant first.
 inline std::string to_hex(const Digest128& digest) {
-    std::string text(32, '0');
-    for (std::size_t i = 0; i < 16; ++i) {
-        const std::size_t shift = 60 - 4 * i;
-        text[i] = "0123456789abcdef"[(digest.high >> shift) & 0xfU];
-        text[16 + i] = "0123456789abcdef"[(digest.low >> shift) & 0xfU];
-    }
-    return text;
+    return strings::hex(digest.high) + strings::hex(digest.low);
 }
 
 /// Errors: invalid_argument unless text is exactly 32 hexadecimal digits.
 inline Result<Digest128> parse_digest128(std::string_view text) {
-    std::array<std::uint64_t, 2> half{};
-    bool good = text.size() == 32;
-    for (std::size_t i = 0; good && i < text.size(); ++i) {
-        const char c = text[i];
-        const int digit = c >= '0' && c <= '9'   ? c - '0'
-                          : c >= 'a' && c <= 'f' ? c - 'a' + 10
-                          : c >= 'A' && c <= 'F' ? c - 'A' + 10
-                                                 : -1;
-        good = digit >= 0;
-        half[i / 16] = half[i / 16] << 4 | static_cast<std::uint64_t>(digit & 0xf);
-    }
-    if (!good) {
+    std::array<std::byte, 16> bytes{};
+    if (!strings::from_hex(text, bytes)) {
         return Error{
             Errc::invalid_argument, 0,
             "\"" + std::string(text.substr(0, 40)) + "\" is not 32 hexadecimal digits"};
     }
-    return Digest128{.high = half[0], .low = half[1]};
+    std::ranges::reverse(bytes);
+    return Digest128{
+        .high = load_le<std::uint64_t>(bytes, 8), .low = load_le<std::uint64_t>(bytes, 0)};
 }
 
 /// The running hash of a trace, all zero before the first event.

@@ -11,6 +11,8 @@
 #include <fmt/format.h>
 #include <linux/openat2.h>
 
+#include <promtact/base/text.hpp>
+
 #include "../binary_internal.hpp"
 #include "elf_file_internal.hpp"
 
@@ -103,9 +105,7 @@ std::string_view ElfFile::build_id() const {
 
 ElfFile ElfFile::by_build_id(int root, std::string_view id) {
     if (id.empty()) return {};
-    std::string name;
-    for (const char byte : id)
-        name += fmt::format("{:02x}", static_cast<unsigned char>(byte));
+    std::string name = strings::hex(std::as_bytes(std::span(id)));
     ElfFile file =
         open(root, fmt::format("{}/.build-id/{}.debug", debug_directory, name.insert(2, "/")));
     return file.build_id() == id ? std::move(file) : ElfFile{};
