@@ -106,23 +106,6 @@ class Installed(unittest.TestCase):
                 self.assertEqual((self.doc / name).read_bytes(), path.read_bytes(), name)
                 self.assertEqual(os.access(self.doc / name, os.X_OK), os.access(path, os.X_OK))
 
-    def test_a_finding_is_the_same_scenario_at_its_old_and_its_new_path(self):
-        def resolved(file):
-            """The scenario, with each script's content and each folder's absolute path."""
-            scenario = json.loads(file.read_text())
-            place = scenario.get("cluster", scenario)
-            home = file.parent / place.pop("directory")
-            text = re.sub(r"\.\./[\w./-]+", lambda path: str((home / path[0]).resolve()),
-                          json.dumps(scenario))
-            return re.sub(r"[\w/]+\.(py|mjs)\b", lambda path: (home / path[0]).read_text(), text)
-
-        findings = self.doc / "examples/findings"
-        old_paths = list(findings.glob("*.json"))
-        self.assertEqual(len(old_paths), 31)
-        for old in old_paths:
-            [new] = findings.glob(f"*/{old.name}")
-            self.assertEqual(resolved(old), resolved(new), old.name)
-
     def test_help_manual_and_guide_give_a_copy_command_after_which_examples_run(self):
         copy = f"cp -r {shlex.quote(str(self.doc))}/examples ."
         manual = gzip.decompress((self.prefix / "share/man/man1/promtact.1.gz").read_bytes())

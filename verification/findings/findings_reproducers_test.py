@@ -1,14 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright the Promtact authors
 """What a maintainer gets: one reproducer without its neighbours, and one text without the tree."""
-import os
 import re
 import shutil
 import subprocess
 import sys
 import tempfile
 import unittest
-from ctypes.util import find_library
 from pathlib import Path
 
 FINDINGS = Path(__file__).resolve().parents[2] / "examples/findings"
@@ -33,32 +31,6 @@ class Reproducers(unittest.TestCase):
                     capture_output=True, text=True)
                 self.assertEqual(done.returncode, 2, done.stderr)
                 self.assertNotRegex(done.stderr, "ModuleNotFoundError|NameError")
-
-    def test_the_paths_of_earlier_releases_lead_to_programs(self):
-        links = list(FINDINGS.glob("*_reproducer.*"))
-        self.assertEqual(len(links), 28)
-        self.assertEqual([link for link in links if not link.read_text().startswith("#!")], [])
-
-    def test_saved_failures_of_earlier_releases_find_their_programs(self):
-        for name in ("beanstalkd_subject.py", "cowsql_client.py", "duckdb_subject.py",
-                     "mariadb_subject.py", "nats_subject.py", "short_write_subject.mjs",
-                     "tkrzw_subject.py", "turso_subject.mjs", "xapian_subject.py",
-                     "zookeeper_client.py"):
-            self.assertEqual([(FINDINGS / name).resolve()], list(FINDINGS.glob(f"*/{name}")))
-
-    def test_an_earlier_command_for_rocksdb_needs_no_compiler(self):
-        library, strace = find_library("rocksdb"), shutil.which("strace")
-        if not library or not strace or os.geteuid() != 0:
-            self.skipTest("needs RocksDB, strace and root")
-        with tempfile.TemporaryDirectory() as work:
-            Path(work, "strace").symlink_to(strace)
-            done = subprocess.run(
-                [sys.executable, FINDINGS / "rocksdb_ingest_reproducer.py", library, "flush"],
-                env={"PATH": work}, capture_output=True, text=True)
-        if "strace: attach" in done.stderr:
-            self.skipTest("this host forbids tracing a running process")
-        self.assertEqual(done.returncode, 0, done.stderr)
-        self.assertRegex(done.stdout, "flush: IO error.*MANIFEST.*\nopen: OK")
 
     def test_a_text_to_file_names_its_attachment_and_has_only_permanent_links(self):
         pairs = re.findall(r"\((\S+\.md)\) \| \[(\S+)\]", (FINDINGS / "README.md").read_text())

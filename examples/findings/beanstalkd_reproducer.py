@@ -1,1 +1,0 @@
-beanstalkd/beanstalkd_reproducer.py

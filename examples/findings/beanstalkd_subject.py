@@ -1,1 +1,0 @@
-beanstalkd/beanstalkd_subject.py

@@ -1,1 +1,0 @@
-cowsql/cowsql_client.py

@@ -1,1 +1,0 @@
-duckdb/duckdb_restart_reproducer.sh

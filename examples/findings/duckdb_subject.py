@@ -1,1 +1,0 @@
-duckdb/duckdb_subject.py

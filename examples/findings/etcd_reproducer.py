@@ -1,1 +1,0 @@
-etcd/etcd_reproducer.py

@@ -1,1 +1,0 @@
-mariadb/mariadb_full_disk_reproducer.sh

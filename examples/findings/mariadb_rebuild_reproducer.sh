@@ -1,1 +1,0 @@
-mariadb/mariadb_rebuild_reproducer.sh

@@ -1,1 +1,0 @@
-mariadb/mariadb_reproducer.sh

@@ -1,1 +1,0 @@
-mariadb/mariadb_subject.py

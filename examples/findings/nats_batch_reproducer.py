@@ -1,1 +1,0 @@
-nats/nats_batch_reproducer.py

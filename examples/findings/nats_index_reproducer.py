@@ -1,1 +1,0 @@
-nats/nats_index_reproducer.py

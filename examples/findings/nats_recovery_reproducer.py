@@ -1,1 +1,0 @@
-nats/nats_recovery_reproducer.py

@@ -1,1 +1,0 @@
-nats/nats_reproducer.py

@@ -1,1 +1,0 @@
-postgres/postgres_reproducer.sh

@@ -1,1 +1,0 @@
-redis/redis_reproducer.sh

@@ -1,1 +1,0 @@
-rocksdb/rocksdb_c_api.py

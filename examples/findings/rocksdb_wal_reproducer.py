@@ -1,1 +1,0 @@
-rocksdb/rocksdb_wal_reproducer.py

@@ -1,1 +1,0 @@
-npm/short_write_reproducer.sh

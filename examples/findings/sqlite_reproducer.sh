@@ -1,1 +1,0 @@
-sqlite/sqlite_reproducer.sh

@@ -1,1 +1,0 @@
-tkrzw/tkrzw_acid_reproducer.py

@@ -1,1 +1,0 @@
-tkrzw/tkrzw_subject.py

@@ -1,1 +1,0 @@
-turso/turso_checkpoint_reproducer.sh

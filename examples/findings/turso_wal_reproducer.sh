@@ -1,1 +1,0 @@
-turso/turso_wal_reproducer.sh

@@ -1,1 +1,0 @@
-xapian/xapian_reproducer.sh

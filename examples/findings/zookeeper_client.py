@@ -1,1 +1,0 @@
-zookeeper/zookeeper_client.py

@@ -1,1 +1,0 @@
-zookeeper/zookeeper_reproducer.sh

@@ -1,1 +1,0 @@
-campaigns/commit_latency.py

@@ -1,1 +1,0 @@
-campaigns/raft_figures.py

@@ -1,1 +1,0 @@
-campaigns/run_fuzz.sh
