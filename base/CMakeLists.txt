@@ -21,12 +21,8 @@ if(TARGET promtact_base AND NOT PROMTACT_SANITIZE) # assembly is invisible to th
 endif()
 promtact_build_info(os/build_info.cpp)
 
-# What the unit's tests need besides their list: a static library with marks, and tests that are
-# programs or scripts.
+# Tests that are programs or scripts.
 if(PROMTACT_TESTS)
-  add_library(base_probe_fixture STATIC testing/probe_fixture.cpp)
-  promtact_settings(base_probe_fixture)
-  target_link_libraries(base_probe_fixture PUBLIC promtact::base_pure)
   promtact_executable(base_pure_headers SOURCES testing/pure_headers_main.cpp
                       DEPENDS promtact::base_pure)
 endif()
@@ -49,11 +45,11 @@ promtact_test(base FILES core/assert_test.cpp os/atomic_file_test.cpp os/build_i
   core/choice_statistics_test.cpp core/choice_test.cpp os/clock_test.cpp core/crc32c_test.cpp core/disk_model_test.cpp
   core/durations_test.cpp os/env_test.cpp os/error_text_test.cpp core/histogram_test.cpp os/huge_pages_test.cpp
   json/json_reader_test.cpp os/kill_point_test.cpp os/list_directory_test.cpp os/log_test.cpp core/numbers_test.cpp
-  core/probe_test.cpp os/progress_test.cpp os/read_file_test.cpp core/result_test.cpp core/scenario_test.cpp
+  os/progress_test.cpp os/read_file_test.cpp core/result_test.cpp core/scenario_test.cpp
   os/sha256_test.cpp json/json_writer_test.cpp core/storage_test.cpp core/strong_id_test.cpp os/sys_test.cpp
   core/trace_hash_test.cpp os/unique_fd_test.cpp core/units_test.cpp
   core/text_test.cpp core/base64_test.cpp json/json_line_test.cpp
-  DEPENDS promtact::base promtact::build_info base_probe_fixture)
+  DEPENDS promtact::base promtact::build_info)
 promtact_test(base_log_queue FILES os/log_queue_test.cpp DEPENDS promtact::base)
 promtact_test(base_markup FILES markup/markup_test.cpp markup/metrics_text_test.cpp DEPENDS promtact::base)
 promtact_test(base_process FILES process/process_test.cpp os/saved_failure_test.cpp DEPENDS promtact::base)

@@ -10,7 +10,6 @@
 #include <promtact/base/choice.hpp>
 #include <promtact/base/crc32c.hpp>
 #include <promtact/base/histogram.hpp>
-#include <promtact/base/probe.hpp>
 #include <promtact/base/sha256.hpp>
 #include <promtact/base/trace_hash.hpp>
 
@@ -105,12 +104,6 @@ void histogram_p999(benchmark::State& state) {
         benchmark::DoNotOptimize(histogram.p999());
 }
 BENCHMARK(histogram_p999);
-
-void probe_pass(benchmark::State& state) {
-    for (auto _ : state)
-        PROMTACT_REACHABLE("bench: probe pass");
-}
-BENCHMARK(probe_pass);
 
 } // namespace
 } // namespace promtact

@@ -4,7 +4,6 @@
 """Installs the runtime component of a build and checks it. usage: installed_test.py BUILD_TREE"""
 
 import gzip
-import json
 import os
 import re
 import shlex

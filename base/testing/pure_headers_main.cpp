@@ -17,7 +17,6 @@
 #include <promtact/base/fault.hpp>
 #include <promtact/base/history.hpp>
 #include <promtact/base/numbers.hpp>
-#include <promtact/base/probe.hpp>
 #include <promtact/base/result.hpp>
 #include <promtact/base/scenario.hpp>
 #include <promtact/base/storage.hpp>
@@ -43,7 +42,6 @@ TraceHash run(const Scenario& scenario) {
     const auto& params = std::get<LossParams>(scenario.faults.front().params);
     for (std::uint64_t step = 0; step < 1000; ++step) {
         const bool lost = loss.chance(ChoicePosition::at(step, 0), params.probability);
-        PROMTACT_SOMETIMES(lost, "pure headers: a message was lost");
         hash.add(std::array<std::uint64_t, 2>{step, lost ? 1U : 0U});
     }
     return hash;
@@ -60,10 +58,7 @@ bool uses_every_header() {
     const disk::DiskModel disk(pool, disk::Image{});
     PROMTACT_ASSERT(disk::crash_images(disk, {}, [](const disk::Image&) {}) == 1);
     PROMTACT_ASSERT(errc_from_errno(EIO) == Errc::io);
-    PROMTACT_ASSERT(probes().size() == 1);
-    PROMTACT_ASSERT(!probes().front().hit);
     const Digest128 first = run(*scenario).value();
-    PROMTACT_ASSERT(probes().front().hit);
     PROMTACT_ASSERT(first == run(*scenario).value());
     // The same under both compilers and in every build, or recorded runs lose their meaning.
     std::printf("%s\n", to_hex(first).c_str());

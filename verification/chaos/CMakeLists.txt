@@ -29,7 +29,7 @@ promtact_library(chaos UNIT verification/chaos
           verdict/actions_report.cpp verdict/causes.cpp verdict/coverage.cpp verdict/findings.cpp
           verdict/lost_writes.cpp verdict/read_back.cpp verdict/report.cpp verdict/workload_check.cpp
           verdict/outside.cpp verdict/summary_lines.cpp verdict/symptoms.cpp verdict/workload_coverage.cpp
-          nodes/cpu_delay.cpp nodes/exit_words.cpp nodes/log_record.cpp plan/properties_plan.cpp
+          nodes/cpu_delay.cpp nodes/log_record.cpp plan/properties_plan.cpp
           deployment/cpu_limits.cpp deployment/leaders.cpp deployment/names.cpp deployment/roles.cpp
           deployment/zone.cpp plan/details_plan.cpp plan/roles_plan.cpp verdict/deployment_report.cpp
           nodes/crash_place.cpp nodes/worker_watch.cpp verdict/health.cpp verdict/node_names.cpp

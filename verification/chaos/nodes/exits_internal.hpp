@@ -23,8 +23,6 @@ LogLine find_exit_line(std::string_view log);
 /// Whether that line is a failed assertion, a panic or a runtime's report of a fatal signal. A
 /// fatal message or another exception is how many programs give up on a peer.
 bool reports_bug(std::string_view log);
-/// Without regard to levels: a crash report, or the last line with the worst word, or the last.
-std::string find_exit_line_by_words(std::string_view log);
 
 /// For NodeExit::place: the innermost functions of the stack trace that belongs to the line `cause`
 /// of the log, or else the source line that `cause` names. Empty if there is neither.

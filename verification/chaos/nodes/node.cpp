@@ -269,7 +269,6 @@ std::optional<DescribedExit> Node::unexpected_exit() {
         const std::filesystem::path log = site_.log("node-" + service.label);
         const ExitNote note = explain_exit(log, service.log_from);
         const std::string logged = read_log_end(log, service.log_from);
-        const std::string by_words = find_exit_line_by_words(logged);
         const NodeExit ended{id_, service.name, code,
                              0,   note.line,    find_crash_place(logged, note.source)};
         const auto reported = [&](const std::string& sentence) {
@@ -286,7 +285,7 @@ std::optional<DescribedExit> Node::unexpected_exit() {
             return !excused && site_.options.accepts_exit && site_.options.accepts_exit(ended);
         };
         const bool retries = !site_.started && is_container() && settings_.container->retry_start;
-        if (retries || may_exit_with({note.line, note.source, by_words}) || accepted()) {
+        if (retries || may_exit_with({note.line, note.source}) || accepted()) {
             service.enter(Stage::down); // and restart it, as a supervisor would
             service.next_start = std::chrono::steady_clock::now() + std::chrono::milliseconds(250);
             site_.allowed_exits.push_back(exit + note.message);

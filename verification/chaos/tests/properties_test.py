@@ -56,12 +56,12 @@ class Properties(Case):
                     "verdict: fail", "of failOnLog: hash 7 differs")
         self.assertEqual(self.violations(), [("log", "hash * differs", 1)])
 
-    def test_may_exit_matches_the_cause_by_its_level_or_by_its_words(self):
+    def test_may_exit_matches_the_cause_by_its_level(self):
         script = 'mkdir "$0/ran" && { printf "$1"; exit 1; }; ' + SERVER
         for log, part, code in (("ERROR no route\nWARN fatal: lease lost\n", "no route", 0),
-                                ("ERROR no route\nWARN fatal: lease lost\n", "lease lost", 0),
-                                ("ERROR lease lost\nERROR exiting\n", "exiting", 0),
-                                ("CRITICAL lease lost\nleaving\n", "leaving", 0),
+                                ("ERROR no route\nWARN fatal: lease lost\n", "lease lost", 1),
+                                ("ERROR lease lost\nERROR exiting\n", "exiting", 1),
+                                ("CRITICAL lease lost\nleaving\n", "lease lost", 0),
                                 ("ERROR lease lost\npanic: nil map\n", "lease lost", 1)):
             one = cluster(command=["sh", "-c", script, "{data}", log], mayExit=[part])
             self.finish(self.chaos(one, "true"), code, "exited with code 1")
