@@ -106,15 +106,6 @@ Result<std::uint32_t> TestAddress::number_of(const std::string& address) const {
     return Error{Errc::invalid_argument, 0, "the network has no host " + address};
 }
 
-std::array<std::uint8_t, 16> TestAddress::mapped() const noexcept {
-    if (is_v6()) return bytes_;
-    std::array<std::uint8_t, 16> out{};
-    out[10] = 0xff;
-    out[11] = 0xff;
-    std::memcpy(out.data() + 12, bytes_.data(), 4);
-    return out;
-}
-
 std::string TestAddress::text() const {
     std::array<char, INET6_ADDRSTRLEN> buffer{};
     const char* text =

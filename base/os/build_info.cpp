@@ -25,11 +25,4 @@ const BuildInfo& build_info() noexcept {
     return info;
 }
 
-std::string build_line() {
-    std::string text = "promtact " + std::string(info.version) + " (";
-    text += info.commit.substr(0, 12);
-    if (info.dirty) text += ", dirty";
-    return text + ", " + std::string(info.compiler) + " " + std::string(info.flags) + ")";
-}
-
 } // namespace promtact

@@ -28,7 +28,6 @@ TEST(BuildInfo, StatesEveryFact) {
     EXPECT_FALSE(info.flags.empty());
     EXPECT_FALSE(info.build_type.empty());
     EXPECT_TRUE(info.assertions);
-    EXPECT_EQ(build_line().find("promtact "), 0U);
 }
 
 } // namespace

@@ -2,13 +2,11 @@
 // Copyright the Promtact authors
 #include <algorithm>
 #include <array>
-#include <map>
 #include <optional>
 #include <set>
 #include <sstream>
 #include <vector>
 
-#include <fcntl.h>
 #include <sys/stat.h>
 
 #include <promtact/base/atomic_file.hpp>
@@ -182,22 +180,6 @@ Result<fs::path> follow(const SavedCommands& commands) {
 
 } // namespace
 } // namespace saved_failure
-
-void make_readable(std::span<const std::filesystem::path> paths) {
-    std::map<std::pair<dev_t, ino_t>, nlink_t> names;
-    for (const std::filesystem::path& path : paths) {
-        struct stat status {};
-        if (::lstat(path.c_str(), &status) != 0 || S_ISLNK(status.st_mode)) continue;
-        mode_t mode = (status.st_mode & 0775U) | 0444U;
-        if (S_ISCHR(status.st_mode) || S_ISBLK(status.st_mode)) mode = 0;
-        if (S_ISDIR(status.st_mode)) {
-            mode |= 0111U | (status.st_mode & S_ISGID);
-        } else if (++names[{status.st_dev, status.st_ino}] < status.st_nlink) {
-            continue;
-        }
-        ::fchmodat(AT_FDCWD, path.c_str(), mode, AT_SYMLINK_NOFOLLOW);
-    }
-}
 
 Result<void> save_origin(const SavedCommands& commands) {
     std::string text = saved_failure::resolved(commands.directory).string() + '\0';

@@ -43,19 +43,4 @@ TEST(SavedFailure, AMoveChangesThePathsInAScriptAndNothingElse) {
     }
 }
 
-TEST(SavedFailure, SharingChangesNoFileOutside) {
-    const test_support::TemporaryDirectory scratch;
-    const fs::path& root = scratch.path();
-    for (const char* name : {"outside", "inside"}) {
-        ASSERT_TRUE(write_file_atomic(root / name, ""));
-        fs::permissions(root / name, fs::perms{04700});
-    }
-    fs::create_symlink("outside", root / "soft");
-    fs::create_hard_link(root / "outside", root / "hard");
-    fs::create_hard_link(root / "inside", root / "twin");
-    make_readable(std::array{root / "soft", root / "hard", root / "inside", root / "twin"});
-    EXPECT_EQ(fs::status(root / "outside").permissions(), fs::perms{04700});
-    EXPECT_EQ(fs::status(root / "inside").permissions(), fs::perms{0744});
-}
-
 } // namespace promtact::saved_failure_test

@@ -220,10 +220,6 @@ Scenario read_scenario(const JsonValue& value, JsonProblems& problems) {
     return read_for_runner(value, problems, nullptr);
 }
 
-Scenario read_kernel_scenario(const JsonValue& value, JsonProblems& problems) {
-    return read_kernel_scenario(value, problems, {});
-}
-
 Scenario
 read_kernel_scenario(const JsonValue& value, JsonProblems& problems, const NodeWords& words) {
     return read_for_runner(value, problems, &words);

@@ -4,7 +4,6 @@
 #include <array>
 #include <functional>
 
-#include <promtact/base/atomic_file.hpp>
 #include <promtact/base/json_items.hpp>
 #include <promtact/base/json_writer.hpp>
 #include <promtact/base/numbers.hpp>
@@ -303,12 +302,6 @@ Result<void> check_recording_size(std::string_view text) {
     Error error = too_large("the case was not saved: it", text.size());
     error.context += "; give the scenario fewer steps, or run its seed again instead";
     return error;
-}
-
-Result<void> save_recording(const std::filesystem::path& path, const Recording& recording) {
-    const std::string text = write_recording(recording);
-    PROMTACT_TRY(check_recording_size(text));
-    return write_file_atomic(path, text);
 }
 
 Result<Recording> read_recording(std::string_view text, std::string_view source) {

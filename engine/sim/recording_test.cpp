@@ -6,6 +6,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <promtact/base/atomic_file.hpp>
 #include <promtact/scenario/read_scenario.hpp>
 #include <promtact/sim/recording.hpp>
 
@@ -173,7 +174,8 @@ TEST(Recording, RefusesALargeFileOfAnotherKindEarly) {
     }
     const promtact::test_support::TemporaryDirectory folder;
     const std::filesystem::path path = folder.path() / "sparse.json";
-    ASSERT_TRUE(save_recording(path, record(chatter(), {.scenario = quiet(3)})).has_value());
+    ASSERT_TRUE(
+        write_file_atomic(path, write_recording(record(chatter(), {.scenario = quiet(3)}))));
     std::filesystem::resize_file(path, (std::uint64_t{1} << 30) + 1);
     EXPECT_THAT(load_recording(path).error().context, HasSubstr("a case may have 1"));
 }

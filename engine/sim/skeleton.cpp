@@ -42,11 +42,6 @@ Error failure(const std::filesystem::path& path, const std::error_code& code) {
 } // namespace
 
 Result<std::vector<std::filesystem::path>> write_skeleton(
-    const std::filesystem::path& directory, const std::string& project, SkeletonKind kind) {
-    return write_skeleton(directory, project, skeleton_files(kind));
-}
-
-Result<std::vector<std::filesystem::path>> write_skeleton(
     const std::filesystem::path& directory, const std::string& project,
     std::span<const SkeletonFile> files) {
     if (!is_name(project)) {

@@ -25,7 +25,7 @@ class Skeleton : public ::testing::Test {
 };
 
 TEST_F(Skeleton, EveryFileIsWrittenWithItsName) {
-    const auto written = write_skeleton(directory_, "quorum");
+    const auto written = write_skeleton(directory_, "quorum", skeleton_files(""));
     ASSERT_TRUE(written.has_value()) << written.error().context;
     std::set<std::string> names;
     for (const auto& path : *written) {
@@ -46,7 +46,7 @@ TEST_F(Skeleton, EveryFileIsWrittenWithItsName) {
 TEST_F(Skeleton, ADirectoryThatHoldsSomethingIsLeftAlone) {
     std::filesystem::create_directories(directory_);
     std::ofstream(directory_ / "mine") << "x";
-    const auto written = write_skeleton(directory_, "quorum");
+    const auto written = write_skeleton(directory_, "quorum", skeleton_files(""));
     ASSERT_FALSE(written.has_value());
     EXPECT_EQ(written.error().code, Errc::exists);
     EXPECT_EQ(std::distance(std::filesystem::directory_iterator(directory_), {}), 1);
@@ -54,7 +54,10 @@ TEST_F(Skeleton, ADirectoryThatHoldsSomethingIsLeftAlone) {
 
 TEST_F(Skeleton, ANameMustBeOne) {
     for (const char* bad : {"", "a b", "1a", "-a", "a;b", "test", "a/b", "\x07", "protocol_test"})
-        EXPECT_EQ(write_skeleton(directory_, bad).error().code, Errc::invalid_argument) << bad;
+        EXPECT_EQ(
+            write_skeleton(directory_, bad, skeleton_files("")).error().code,
+            Errc::invalid_argument)
+            << bad;
     EXPECT_FALSE(std::filesystem::exists(directory_));
 }
 
@@ -66,7 +69,7 @@ TEST_F(Skeleton, AsksForThisVersion) {
     std::string version = ours->substr(at + 25, 5); // 0.1.0
     version.resize(version.rfind('.'));
     bool asked = false;
-    for (const SkeletonFile& file : skeleton_files()) {
+    for (const SkeletonFile& file : skeleton_files("")) {
         asked = asked ||
                 file.text.find("find_package(promtact " + version + " ") != std::string_view::npos;
     }

@@ -15,7 +15,6 @@
 #include "coverage_internal.hpp"
 #include "failure_groups_internal.hpp"
 #include "report_internal.hpp"
-#include "sweep_file_internal.hpp"
 
 namespace promtact::sim {
 namespace {
@@ -265,11 +264,7 @@ std::string SweepReport::text() const {
     return vacuous_text(*this);
 }
 
-std::string write_sweep(const SweepReport& report) {
-    return write_sweep_with_verdict(report, {});
-}
-
-std::string write_sweep_with_verdict(const SweepReport& report, std::string_view verdict) {
+std::string write_sweep(const SweepReport& report, std::string_view verdict) {
     JsonWriter json;
     json.field("schema", sweep_schema);
     if (!verdict.empty()) json.field("verdict", verdict);

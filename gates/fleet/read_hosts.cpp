@@ -64,11 +64,7 @@ void read_host(FleetHost& host, ResultAge age, const Profile& profile) {
 } // namespace
 } // namespace fleet_read
 
-void read_hosts(std::span<FleetHost> hosts, ResultAge age) {
-    read_hosts_for({}, hosts, age);
-}
-
-void read_hosts_for(const Profile& profile, std::span<FleetHost> hosts, ResultAge age) {
+void read_hosts(std::span<FleetHost> hosts, ResultAge age, const Profile& profile) {
     std::atomic<std::size_t> next = 0;
     const auto work = [&] {
         for (std::size_t i = next++; i < hosts.size(); i = next++)

@@ -122,9 +122,9 @@ int run_gates_summary(std::span<const std::string> arguments) {
         gates::find_hosts(Paths(folders.begin(), folders.end()), Paths(lists.begin(), lists.end()));
     if (!hosts) return fail(describe(hosts.error()), 2);
     if (hosts->empty()) return fail("there are no results in " + strings::joined(folders), 2);
-    gates::read_hosts_for(
-        *profile, *hosts,
-        {.now_s = unix_seconds_now(), .max_s = static_cast<std::int64_t>(age_hours) * 3600});
+    gates::read_hosts(
+        *hosts, {.now_s = unix_seconds_now(), .max_s = static_cast<std::int64_t>(age_hours) * 3600},
+        *profile);
     const gates::Fleet fleet = gates::compare_hosts(std::move(*hosts));
     OutputContext context{.read = Paths(lists.begin(), lists.end())};
     for (const std::string& folder : folders)

@@ -48,17 +48,6 @@ Result<UniqueFd> dial(
 } // namespace
 
 Result<Connection> Connection::open(
-    const std::string& address, Deadline deadline, const std::optional<wire::TlsContext>& tls) {
-    return open(address, deadline, tls, std::chrono::hours(24));
-}
-
-Result<Connection> Connection::open(
-    const std::string& address, Deadline deadline, const std::optional<wire::TlsContext>& tls,
-    std::chrono::nanoseconds silence_max) {
-    return open(address, deadline, tls, silence_max, 0);
-}
-
-Result<Connection> Connection::open(
     const std::string& address, Deadline deadline, const std::optional<wire::TlsContext>& tls,
     std::chrono::nanoseconds silence_max, std::size_t first_host) {
     PROMTACT_TRY_ASSIGN(UniqueFd socket, dial(address, deadline, silence_max, first_host));

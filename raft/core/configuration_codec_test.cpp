@@ -25,28 +25,15 @@ Configuration joint() {
     return made;
 }
 
-ConfigurationChange change() {
-    ConfigurationChange made;
-    made.transition = Transition::joint_explicit;
-    made.steps = {
-        {.kind = StepKind::add_voter, .member = 3},
-        {.kind = StepKind::remove, .member = no_node},
-        {.kind = StepKind::add_learner, .member = ~NodeId{0}}};
-    made.context = {std::byte{1}, std::byte{0}, std::byte{2}};
-    return made;
-}
-
-template <class T>
-Bytes encoded(const T& value) {
+Bytes encoded(const Configuration& value) {
     Bytes bytes;
     encode(value, bytes);
     return bytes;
 }
 
 /// Decoding must give the same bytes again, or an error with a reason.
-template <class Decode>
-bool honest(const Bytes& bytes, const Decode& decode) {
-    auto result = decode(std::span<const std::byte>(bytes));
+bool honest(const Bytes& bytes) {
+    auto result = decode_configuration(bytes);
     if (!result) return !result.error().context.empty();
     return encoded(*result) == bytes;
 }
@@ -56,11 +43,6 @@ TEST(ConfigurationCodec, RoundTripsEverySet) {
         auto again = decode_configuration(encoded(configuration));
         ASSERT_TRUE(again);
         EXPECT_EQ(*again, configuration);
-    }
-    for (const auto& original : {ConfigurationChange{}, change()}) {
-        auto again = decode_change(encoded(original));
-        ASSERT_TRUE(again);
-        EXPECT_EQ(*again, original);
     }
 }
 
@@ -81,32 +63,22 @@ TEST(ConfigurationCodec, AppendsToWhatIsThere) {
 }
 
 TEST(ConfigurationCodec, NoChangedByteIsTakenForSomethingElse) {
-    const auto as_configuration = [](auto bytes) { return decode_configuration(bytes); };
-    const auto as_change = [](auto bytes) { return decode_change(bytes); };
-    for (const bool of_change : {false, true}) {
-        const Bytes whole = of_change ? encoded(change()) : encoded(joint());
-        for (std::size_t at = 0; at < whole.size(); ++at) {
-            for (int value = 0; value < 256; ++value) {
-                Bytes bytes = whole;
-                bytes[at] = static_cast<std::byte>(value);
-                ASSERT_TRUE(of_change ? honest(bytes, as_change) : honest(bytes, as_configuration))
-                    << "byte " << at << " = " << value;
-            }
+    const Bytes whole = encoded(joint());
+    for (std::size_t at = 0; at < whole.size(); ++at) {
+        for (int value = 0; value < 256; ++value) {
+            Bytes bytes = whole;
+            bytes[at] = static_cast<std::byte>(value);
+            ASSERT_TRUE(honest(bytes)) << "byte " << at << " = " << value;
         }
     }
 }
 
 TEST(ConfigurationCodec, RefusesEveryOtherLength) {
     Bytes configuration = encoded(joint());
-    Bytes changed = encoded(change());
     for (std::size_t size = 0; size < configuration.size(); ++size)
         EXPECT_FALSE(decode_configuration(std::span(configuration).first(size))) << size;
-    for (std::size_t size = 0; size < changed.size(); ++size)
-        EXPECT_FALSE(decode_change(std::span(changed).first(size))) << size;
     configuration.push_back(std::byte{0});
-    changed.push_back(std::byte{0});
     EXPECT_FALSE(decode_configuration(configuration));
-    EXPECT_FALSE(decode_change(changed));
 }
 
 TEST(ConfigurationCodec, TellsAnotherVersionFromDamage) {
@@ -116,12 +88,6 @@ TEST(ConfigurationCodec, TellsAnotherVersionFromDamage) {
     bytes = encoded(joint());
     bytes[1] = std::byte{3};
     EXPECT_EQ(decode_configuration(bytes).error().code, Errc::format);
-    bytes = encoded(change());
-    bytes[0] = std::byte{0};
-    EXPECT_EQ(decode_change(bytes).error().code, Errc::format);
-    bytes = encoded(change());
-    bytes[1] = std::byte{3};
-    EXPECT_EQ(decode_change(bytes).error().code, Errc::corrupt);
 }
 
 TEST(ConfigurationCodec, AnnouncedSizesCostNoMemory) {
@@ -130,15 +96,6 @@ TEST(ConfigurationCodec, AnnouncedSizesCostNoMemory) {
     EXPECT_EQ(
         decode_configuration(bytes).error().context,
         "configuration: byte 4 announces 4294967295 members");
-    bytes = encoded(change());
-    store_le<std::uint32_t>(bytes, 4, 0xffffffffU);
-    EXPECT_EQ(
-        decode_change(bytes).error().context, "configuration change: announces 4294967295 steps");
-    bytes = encoded(change());
-    store_le<std::uint32_t>(bytes, 8, 0xffffffffU);
-    EXPECT_EQ(
-        decode_change(bytes).error().context,
-        "configuration change: announces 4294967295 bytes of context");
 }
 
 TEST(ConfigurationCodec, RefusesWhatIsNotValid) {

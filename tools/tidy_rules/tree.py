@@ -113,10 +113,6 @@ class SourceFile:
         return self.path.endswith(CPP_SUFFIXES)
 
     @property
-    def is_bpf(self):
-        return self.path.endswith(".bpf.c")
-
-    @property
     def is_test(self):
         return self.path.endswith(TEST_SUFFIXES) or "/testing/" in self.path
 

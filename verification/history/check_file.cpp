@@ -188,10 +188,4 @@ Result<Analysis> decide_file(const HistoryFile& file, const lin::CheckOptions& o
     return analysis;
 }
 
-Analysis check_file(HistoryFile& file, const lin::CheckOptions& options) {
-    Result<Analysis> analysis = decide_file(file, options);
-    if (analysis) return std::move(*analysis);
-    return {.counts = count(file.history), .summary = analysis.error().context};
-}
-
 } // namespace promtact::history

@@ -214,7 +214,7 @@ TEST(HistoryCoverage, APassSaysWhatItDidNotCheck) {
     const Lines read{{0, "invoke", "read", "[1 nil]"}, {0, "ok", "read", "[1 5]"}};
     auto file = read_history(as_edn(done("write", "[1 5]") + done("write", "[2 6]") + read), "h");
     EXPECT_THAT(
-        to_text(file->history, check_file(*file)),
+        to_text(file->history, decide_file(*file).value()),
         HasSubstr("covered     1 result on 1 of 2 keys; no read follows 1 of 2 acknowledged "
                   "updates\nwarning     this pass says nothing about 1 key"));
 }
@@ -279,8 +279,6 @@ TEST(HistoryTimes, AVerdictThatDependsOnAContradictionIsRefused) {
         for (const std::string& text : {late, paired, late + as_edn(done("write", "2"))}) {
             ASSERT_FALSE(decided(text)) << text;
             EXPECT_THAT(decided(text).error().context, HasSubstr("contradicts the file's order"));
-            auto file = read_history(text, "h");
-            EXPECT_EQ(check_file(*file).verdict, Verdict::vacuous);
         }
         EXPECT_EQ(decided(late, {.order = Order::time})->verdict, Verdict::violation);
         EXPECT_EQ(decided(late, {.order = Order::file})->verdict, Verdict::linearizable);

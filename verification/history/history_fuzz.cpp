@@ -60,7 +60,9 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
         PROMTACT_ASSERT(file.error().context.find_first_of("123456789") == 2);
         return 0;
     }
-    const history::Analysis analysis = history::check_file(*file, {.states_max = 10'000});
+    const auto decided = history::decide_file(*file, {.states_max = 10'000});
+    if (!decided) return 0;
+    const history::Analysis& analysis = *decided;
     if (analysis.verdict == promtact::lin::Verdict::linearizable)
         PROMTACT_ASSERT(analysis.coverage.results > 0);
     const std::string text = history::to_text(file->history, analysis);

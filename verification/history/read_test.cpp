@@ -23,7 +23,7 @@ using ::testing::StartsWith;
 Analysis checked(std::string text, const ReadOptions& options = {}) {
     auto file = read_history(std::move(text), "h", options);
     EXPECT_TRUE(file) << file.error().context;
-    return file ? check_file(*file) : Analysis{};
+    return file ? decide_file(*file).value() : Analysis{};
 }
 
 /// An invocation by process 0 and its completion, as two lines of EDN.
@@ -278,7 +278,7 @@ TEST(HistoryFile, PublicHistoriesGetTheirPublishedVerdicts) {
         ASSERT_TRUE(file) << file.error().context;
         EXPECT_EQ(to_string(file->history.model), model) << cells[1];
         // Knossos and Porcupine have no verdict for a vacuous history.
-        const Analysis analysis = check_file(*file, {.answered_min = 0});
+        const Analysis analysis = decide_file(*file, {.answered_min = 0}).value();
         EXPECT_EQ(
             analysis.verdict, cells[7] == "valid" ? Verdict::linearizable : Verdict::violation)
             << cells[1];

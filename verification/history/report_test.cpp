@@ -83,7 +83,7 @@ TEST(HistoryEdn, RandomHistoriesSurviveARoundTrip) {
         auto file = read_history(to_edn(history), "h");
         ASSERT_TRUE(file) << seed << file.error().context;
         ASSERT_EQ(to_edn(file->history), to_edn(history)) << seed;
-        ASSERT_EQ(check_file(*file).verdict, check(history).verdict) << seed;
+        ASSERT_EQ(decide_file(*file).value().verdict, check(history).verdict) << seed;
     }
 }
 

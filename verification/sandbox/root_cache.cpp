@@ -89,11 +89,7 @@ class Workshop {
         PROMTACT_ASSERT(locked_);
         if (has(name)) return write_file_atomic(location() / name / "configuration", configuration);
         PROMTACT_TRY(write_file_atomic(entry_ / "configuration", configuration));
-        PROMTACT_TRY_ASSIGN(const Root root, read_configuration(configuration));
-        std::string variables; // for 0.3.0, which may share the cache
-        for (const std::string& one : root.environment)
-            variables += one + '\0';
-        PROMTACT_TRY(write_file_atomic(entry_ / "environment", variables));
+        PROMTACT_TRY(read_configuration(configuration));
         if (::syncfs(cache_.get()) == 0 &&
             ::rename(entry_.c_str(), (location() / name).c_str()) == 0)
             return {};

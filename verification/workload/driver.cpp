@@ -33,12 +33,6 @@ void Driver::spawn(std::string name, std::function<Result<void>()> body) {
     });
 }
 
-void Driver::add_client(std::unique_ptr<Client> client, std::uint32_t node, const Mix& mix) {
-    std::vector<Connection> connections;
-    connections.push_back({std::move(client), node});
-    add_client(std::move(connections), mix);
-}
-
 void Driver::add_client(std::vector<Connection> connections, const Mix& mix) {
     PROMTACT_ASSERT(!connections.empty());
     Worker& worker = workers_.emplace_back(Worker{std::move(connections), workers_.size(), mix});

@@ -10,7 +10,6 @@
 #include "command_common_internal.hpp"
 #include "failure_groups_internal.hpp"
 #include "sweep_ending_internal.hpp"
-#include "sweep_file_internal.hpp"
 #include "sweep_text_internal.hpp"
 
 namespace promtact::sim {
@@ -39,8 +38,7 @@ void SweepEnding::print(const SweepReport& report, const SweepFlags& flags) {
     conclusion.output = text_of(report, flags.verbose);
     const bool cut_short = conclusion.verdict == "pass" && harness::InterruptGuard::seen();
     const std::string verdict = cut_short ? "invalid" : conclusion.verdict;
-    const std::string text =
-        flags.json ? write_sweep_with_verdict(report, verdict) : conclusion.output;
+    const std::string text = flags.json ? write_sweep(report, verdict) : conclusion.output;
     std::fputs(text.c_str(), stdout);
 }
 

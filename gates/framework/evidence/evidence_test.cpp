@@ -111,7 +111,13 @@ TEST(Evidence, MarksResultsOfOtherCommitsWithTheirAgeWhateverTheHistorySays) {
           "| 2026-11-20, ddddddd |  |", "| 2026-11-29, ddddddd |  |",
           "| 2026-11-29, bbbbbbb | 1 hour older |", "| 2026-11-29, ccccccc | under 1 hour older |"})
         EXPECT_THAT(tree.read("results/EVIDENCE.md"), HasSubstr(cells));
-    NoHistory none;
+    struct NoHistory final : History {
+        Ancestry ancestry(std::string_view) override { return Ancestry::unknown; }
+        std::optional<std::vector<std::string>>
+        changed_since(std::string_view, const std::vector<std::string>&) override {
+            return std::nullopt;
+        }
+    } none;
     EXPECT_THAT(tree.check(none).problems, IsEmpty());
 }
 

@@ -148,8 +148,4 @@ cdf_svg(const std::vector<Curve>& curves, std::string_view title, std::string_vi
     return markup::chart(title, height, out);
 }
 
-std::string xml_escaped(std::string_view text) {
-    return markup::escaped(text);
-}
-
 } // namespace promtact::gates

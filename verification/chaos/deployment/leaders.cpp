@@ -44,10 +44,6 @@ bool Leaders::track(
     return changed;
 }
 
-bool Leaders::leads(std::uint32_t node) const {
-    return node != 0 && std::ranges::count(now_, node) > 0;
-}
-
 std::string Leaders::missing() const {
     for (std::size_t index = 0; cluster_.status && index < now_.size(); ++index) {
         if (now_[index] != 0) continue;

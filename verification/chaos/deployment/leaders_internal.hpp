@@ -26,7 +26,6 @@ class Leaders {
     /// The leader of each role, or 0.
     [[nodiscard]] const std::vector<std::uint32_t>& all() const { return now_; }
     [[nodiscard]] std::uint32_t of_main_role() const { return now_.at(cluster_.main_role); }
-    [[nodiscard]] bool leads(std::uint32_t node) const;
     /// "a leader of db"; empty if each role with a status has one.
     [[nodiscard]] std::string missing() const;
     /// Replaces the selectors of roles by ids. Returns false if one has no node at the moment.

@@ -41,7 +41,7 @@ class ChaosClientLinks : public LeavesNothing {
         JsonProblems problems;
         const Scenario scenario = scenario::read_kernel_scenario(
             *read_json(R"({"seed": 1, "nodes": 2, "steps": 9, "faults": [)" + fault + "]}", "test"),
-            problems);
+            problems, {});
         ASSERT_TRUE(problems.empty());
         heal();
         network->start(++last, scenario.faults[0]);

@@ -214,12 +214,7 @@ const netns::Fabric& Network::fabric() const noexcept {
 }
 
 void Network::start(std::uint32_t id, const Fault& fault) {
-    start_on_port(id, fault, 0);
-}
-
-void Network::start_on_port(std::uint32_t id, const Fault& fault, std::uint16_t port) {
     auto [slot, rule] = state_->add_rule(*this, id, fault);
-    rule.only_port = port;
     state_->program->prepare(slot, rule);
 }
 

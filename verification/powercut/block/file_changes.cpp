@@ -130,14 +130,6 @@ find_changes(const FileTree& before, const std::filesystem::path& root) {
     return TreeComparison(before, after, root).describe();
 }
 
-Result<std::vector<std::string>>
-describe_changes(const FileTree& before, const std::filesystem::path& root) {
-    PROMTACT_TRY_ASSIGN(const std::vector<FileChange> changes, find_changes(before, root));
-    std::vector<std::string> sentences(changes.size());
-    std::ranges::transform(changes, sentences.begin(), &FileChange::sentence);
-    return sentences;
-}
-
 Result<std::set<std::string>>
 changed_paths(const FileTree& before, const std::filesystem::path& root) {
     PROMTACT_TRY_ASSIGN(const FileTree after, list_tree(root));

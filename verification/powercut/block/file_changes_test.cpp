@@ -28,7 +28,11 @@ class PowercutChanges : public testing::Test {
     void move(const char* from, const char* to) const { fs::rename(root_ / from, root_ / to); }
     void capture() { before_ = *capture_tree(root_); }
     [[nodiscard]] std::vector<std::string> changes() const {
-        return *describe_changes(before_, root_);
+        const auto found = find_changes(before_, root_);
+        std::vector<std::string> sentences;
+        for (const FileChange& change : *found)
+            sentences.push_back(change.sentence);
+        return sentences;
     }
 
     test_support::TemporaryDirectory directory_{};

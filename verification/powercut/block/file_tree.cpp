@@ -139,10 +139,6 @@ Result<FileTree> list_tree(const std::filesystem::path& root) {
     return tree;
 }
 
-Result<FileTree> capture_tree(const std::filesystem::path& root, const FileTree& durable) {
-    return capture_tree(root, durable, UINT64_MAX);
-}
-
 Result<FileTree>
 capture_tree(const std::filesystem::path& root, const FileTree& durable, std::uint64_t bytes_max) {
     PROMTACT_TRY_ASSIGN(FileTree tree, list_tree(root));

@@ -140,11 +140,14 @@ TEST_P(PowercutVolume, NamesWhatACutChangedWithoutChangingIt) {
     const auto before = capture_tree(volume_->data(), durable);
     ASSERT_TRUE(before) << describe(before.error());
     ASSERT_TRUE(volume_->power_on(Keep::everything, 1));
+    const auto found = find_changes(*before, volume_->data());
+    std::vector<std::string> sentences;
+    for (const FileChange& change : *found)
+        sentences.push_back(change.sentence);
     EXPECT_EQ(
-        *describe_changes(*before, volume_->data()),
-        (std::vector<std::string>{
-            "4,096 bytes of `db` differ", "`x` is gone",
-            "the cut undid the rename of `tmp` to `z`"}));
+        sentences, (std::vector<std::string>{
+                       "4,096 bytes of `db` differ", "`x` is gone",
+                       "the cut undid the rename of `tmp` to `z`"}));
 }
 
 TEST_P(PowercutVolume, APinnedImageOutlastsLaterCuts) {

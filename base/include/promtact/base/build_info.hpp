@@ -24,7 +24,4 @@ struct BuildInfo {
 /// Frozen when the program was built: the sources as the build saw them.
 const BuildInfo& build_info() noexcept;
 
-/// "promtact 0.1.0 (4c0ecc9a1b2c, dirty, g++ 12.2.0 -O1 -g)"
-std::string build_line();
-
 } // namespace promtact

@@ -12,11 +12,6 @@
 
 namespace promtact {
 
-/// Lets every user read these files and directories, and takes away what would be unsafe to expose:
-/// set-id bits, write access for all, and access to devices. Leaves alone the target of a symbolic
-/// link, and a file that also has a name outside `paths`. Ignores a file system without modes.
-void make_readable(std::span<const std::filesystem::path> paths);
-
 /// The commands of a saved test.
 struct SavedCommands {
     std::filesystem::path file{};          // that holds them

@@ -89,9 +89,7 @@ struct ResultAge {
 
 /// Gives each host that has campaigns its verdict, or marks it damaged. Uses several threads.
 /// A good disk or network is `unknown` if it was measured before `age` allows, or in the future.
-void read_hosts(std::span<FleetHost> hosts, ResultAge age = {});
-/// The same for another profile than the default.
-void read_hosts_for(const Profile& profile, std::span<FleetHost> hosts, ResultAge age);
+void read_hosts(std::span<FleetHost> hosts, ResultAge age = {}, const Profile& profile = {});
 
 /// Joins the paths to the hosts, decides each host's status, finds outliers, and sorts.
 Fleet compare_hosts(std::vector<FleetHost> hosts);

@@ -33,16 +33,6 @@ class History {
     changed_since(std::string_view commit, const std::vector<std::string>& folders) = 0;
 };
 
-/// Knows nothing; for trees without version control.
-class NoHistory final : public History {
-  public:
-    Ancestry ancestry(std::string_view) override { return Ancestry::unknown; }
-    std::optional<std::vector<std::string>>
-    changed_since(std::string_view, const std::vector<std::string>&) override {
-        return std::nullopt;
-    }
-};
-
 struct Freshness {
     enum class State : std::uint8_t { current, stale, unknown } state = State::unknown;
     std::string reason{}; // empty when current

@@ -19,8 +19,6 @@ namespace promtact::gates {
 
 /// A path fails if it loses more of its round trips when idle.
 inline constexpr std::uint64_t path_loss_ppm_max = 50'000;
-/// A path fails with an outage this long: promtactd's default election timeout.
-inline constexpr std::uint64_t path_outage_ns_max = 500'000'000;
 
 /// Why a path with this loss in its two directions fails; empty if it does not.
 std::string loss_defect(std::uint64_t out_ppm, std::uint64_t back_ppm);

@@ -26,7 +26,4 @@ struct Curve {
 std::string
 cdf_svg(const std::vector<Curve>& curves, std::string_view title, std::string_view unit);
 
-/// Text that is safe in an SVG or HTML element, or in a double-quoted attribute.
-std::string xml_escaped(std::string_view text);
-
 } // namespace promtact::gates

@@ -41,8 +41,6 @@ class TestAddress {
     /// Network byte order; the first 4 bytes for IPv4.
     const std::array<std::uint8_t, 16>& bytes() const noexcept { return bytes_; }
     std::size_t byte_count() const noexcept { return is_v6() ? 16 : 4; }
-    /// 16 bytes, IPv4 as ::ffff:a.b.c.d.
-    std::array<std::uint8_t, 16> mapped() const noexcept;
     /// Without the prefix length.
     std::string text() const;
     /// Fills storage for bind(2) or connect(2) and returns its length.

@@ -43,15 +43,12 @@ inline bool names_clients(const Fault& fault) {
     return named > 0 && !is_quiet(fault);
 }
 
-/// Like read_scenario(), which refuses "clients", "source", "quiet", "process" and the fields that
-/// time a fault by events. This accepts them. A Fault does not record those fields, so the caller
-/// takes them from `value`.
-Scenario read_kernel_scenario(const JsonValue& value, JsonProblems& problems);
-
 /// Further words for the node lists of faults, and the ids that each stands for.
 using NodeWords = std::map<std::string, std::vector<NodeId>>;
 
-/// The same with such words. In both, "port" is read as a `link`, and "dns" and "cpu" as a `pause`.
+/// Like read_scenario(), which refuses "clients", "source", "quiet", "process" and the fields that
+/// time a fault by events. This accepts them. A Fault does not record those fields, so the caller
+/// takes them from `value`. "port" is read as a `link`, and "dns" and "cpu" as a `pause`.
 Scenario
 read_kernel_scenario(const JsonValue& value, JsonProblems& problems, const NodeWords& words);
 

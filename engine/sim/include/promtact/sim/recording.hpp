@@ -48,8 +48,6 @@ Recording record(const Protocol& protocol, const Case& run);
 std::string write_recording(const Recording& recording);
 /// Call it before you save such a text. Errors: out_of_range if load_recording() would refuse it
 Result<void> check_recording_size(std::string_view text);
-/// Durability: complete or not there at all; synced. Errors: io, out_of_range
-Result<void> save_recording(const std::filesystem::path& path, const Recording& recording);
 /// Errors: format, naming line and column; not_found, io; out_of_range beyond 1 GiB
 Result<Recording> load_recording(const std::filesystem::path& path);
 /// The same of a text. source: for messages

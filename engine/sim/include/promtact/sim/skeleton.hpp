@@ -19,20 +19,12 @@ struct SkeletonFile {
     std::string_view text{};         // @PROJECT@ stands for the project's name
     std::string_view subdirectory{}; // of the project, in which the last part of `name` is written
 };
-/// The templates: an adapter for a whole cluster, or a register written with sim::Node.
-enum class SkeletonKind : std::uint8_t { cluster, abd_register };
-/// The files of a template, as built into this program.
-std::span<const SkeletonFile> skeleton_files(SkeletonKind kind = SkeletonKind::cluster);
-/// The same by the template's folder below engine/sim/skeleton; "" is the cluster adapter.
+/// The files of a template, by its folder below engine/sim/skeleton; "" is the cluster adapter.
 std::span<const SkeletonFile> skeleton_files(std::string_view folder);
 
 /// Writes a project into a directory that is not there or empty. Returns the files written.
 /// Errors: invalid_argument, for a name that is no identifier; exists, when the directory holds
 /// something, before anything is written; io
-Result<std::vector<std::filesystem::path>> write_skeleton(
-    const std::filesystem::path& directory, const std::string& project,
-    SkeletonKind kind = SkeletonKind::cluster);
-/// The same for any files.
 Result<std::vector<std::filesystem::path>> write_skeleton(
     const std::filesystem::path& directory, const std::string& project,
     std::span<const SkeletonFile> files);

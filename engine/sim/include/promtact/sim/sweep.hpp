@@ -123,8 +123,8 @@ Result<SweepReport> sweep(
     const Protocol& protocol, const Scenario& scenario, const SweepOptions& options,
     const SweepReport* resumed = nullptr);
 
-/// As the text of a file; load_sweep() is its inverse.
-std::string write_sweep(const SweepReport& report);
+/// As the text of a file; load_sweep() is its inverse. A `verdict` adds that key.
+std::string write_sweep(const SweepReport& report, std::string_view verdict = {});
 /// Errors: format, not_found, io
 Result<SweepReport> load_sweep(const std::filesystem::path& path);
 /// Errors: invalid_argument when they are not parts of one sweep

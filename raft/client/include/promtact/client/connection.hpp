@@ -31,18 +31,13 @@ inline bool expired(Deadline deadline) {
 class Connection {
   public:
     /// Connects in the calling thread's network namespace.
+    /// Also gives up on a host that has not answered the TCP handshake within `silence_max`.
+    /// Begins with the IP address at `first_host`, modulo their number, if the name has several.
     /// Errors: invalid_argument, not_found (the address); timeout; denied (TLS); those of connect
     static Result<Connection> open(
         const std::string& address, Deadline deadline,
-        const std::optional<wire::TlsContext>& tls = std::nullopt);
-    /// Also gives up on a host that has not answered the TCP handshake within `silence_max`.
-    static Result<Connection> open(
-        const std::string& address, Deadline deadline, const std::optional<wire::TlsContext>& tls,
-        std::chrono::nanoseconds silence_max);
-    /// Begins with the IP address at `first_host`, modulo their number, if the name has several.
-    static Result<Connection> open(
-        const std::string& address, Deadline deadline, const std::optional<wire::TlsContext>& tls,
-        std::chrono::nanoseconds silence_max, std::size_t first_host);
+        const std::optional<wire::TlsContext>& tls = std::nullopt,
+        std::chrono::nanoseconds silence_max = std::chrono::hours(24), std::size_t first_host = 0);
 
     /// Queues a request. It leaves with the next flush() or receive().
     void send(const wire::Request& request) { wire::encode(request, output_); }

@@ -95,8 +95,6 @@ class Network {
     /// Requires: a network fault that read_plan() accepts, without roles; an unused id; at most
     /// active_max faults active after the commit
     void start(std::uint32_t id, const Fault& fault);
-    /// Like start(), for the TCP and UDP packets that have this port at either end. 0: all packets.
-    void start_on_port(std::uint32_t id, const Fault& fault, std::uint16_t port);
     /// Like start(), within the scope. A `reset` hits every packet, and so refuses connections too.
     /// In one direction, it and a partition spare the handshake and bare acknowledgements.
     void start_within(std::uint32_t id, const Fault& fault, const PortScope& scope);

@@ -68,7 +68,4 @@ read_history(std::string text, std::string_view name, const ReadOptions& options
 /// Errors: format, if the verdict depends on whether the times or the file's order are right.
 Result<Analysis> decide_file(const HistoryFile& file, const lin::CheckOptions& options = {});
 
-/// As decide_file(), but an error becomes the summary of a vacuous verdict.
-Analysis check_file(HistoryFile& file, const lin::CheckOptions& options = {});
-
 } // namespace promtact::history

@@ -82,8 +82,7 @@ class Driver {
     /// Runs this workload instead of registers. Requires: no client was added
     void use(const Spec& spec);
     /// The client repeats an unrecorded read until it succeeds, then waits for begin().
-    void add_client(std::unique_ptr<Client> client, std::uint32_t node, const Mix& mix);
-    /// A client that takes turns between nodes, with one operation in flight.
+    /// It takes turns between nodes, with one operation in flight.
     /// Requires: there is at least one connection
     void add_client(std::vector<Connection> connections, const Mix& mix);
     /// Keeps asking the node whether it leads.

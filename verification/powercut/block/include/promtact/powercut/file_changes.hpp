@@ -45,10 +45,10 @@ Result<FileTree> list_tree(const std::filesystem::path& root);
 /// list_tree(), and hashes of the files that have changed since `durable` was listed after the last
 /// mount. It hashes their cached pages, and up to 8 MiB that it must read from the disk.
 /// Call it when the program is dead, and after Volume::release(): a held disk answers no read.
-Result<FileTree> capture_tree(const std::filesystem::path& root, const FileTree& durable = {});
-/// The same, but it hashes at most `bytes_max` in all, and the files that changed last first.
-Result<FileTree>
-capture_tree(const std::filesystem::path& root, const FileTree& durable, std::uint64_t bytes_max);
+/// It hashes at most `bytes_max` in all, and the files that changed last first.
+Result<FileTree> capture_tree(
+    const std::filesystem::path& root, const FileTree& durable = {},
+    std::uint64_t bytes_max = UINT64_MAX);
 
 /// One difference between two trees.
 struct FileChange {
@@ -63,10 +63,8 @@ struct FileChange {
 /// recovered files. Errors: those of list_tree().
 Result<std::vector<FileChange>>
 find_changes(const FileTree& before, const std::filesystem::path& root);
-/// The sentences of find_changes().
-Result<std::vector<std::string>>
-describe_changes(const FileTree& before, const std::filesystem::path& root);
-/// The paths that those sentences name, except for files in which no difference was found.
+/// The paths that the sentences of find_changes() name, except for files in which no difference was
+/// found.
 Result<std::set<std::string>>
 changed_paths(const FileTree& before, const std::filesystem::path& root);
 
