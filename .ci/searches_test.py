@@ -107,12 +107,12 @@ class Searches(unittest.TestCase):
                 # A slow runner can miss a short window, and a cut counts only after a write.
                 own = [{"type": "delay", "base": "20ms"},
                        {"type": "power", "nodes": 1, "start": 290, "end": 291}]
-                flags = f"--faults 20 --kinds power --runs 4 --longest-run 3s --out {name}"
+                flags = f"--faults 20 --weights power --runs 4 --longest-run 3s --out {name}"
                 result = self.chaos("pass", "correct", flags, own, disk={"fileSystem": name})
                 self.assertGreater(result["cuts"], result["kinds"][0]["fired"])
 
     def test_chaos_finds_and_shrinks_lost_writes(self):
-        result = self.chaos("fail", "broken", "--faults 2 --kinds restart --reruns 2")
+        result = self.chaos("fail", "broken", "--faults 2 --weights restart --reruns 2")
         self.assertEqual([fault["type"] for fault in result["failure"]["faults"]], ["restart"])
 
 

@@ -21,6 +21,6 @@ done < <(find build/release -type f -name '*_bench' -perm -u+x | sort)
 echo "bench: $count micro-benchmark programs, JSON in $out"
 
 promtact=build/release/bin/promtact
-"$promtact" bench storage --directory "$directory" --picture "$out/storage.html"
+"$promtact" bench storage --directory "$directory" --html "$out/storage.html"
 echo "bench: picture in $out/storage.html"
 "$promtact" bench compare-fio --directory "$directory"

@@ -3,29 +3,32 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "argv.hpp"
+#include <promtact/harness/flags.hpp>
 
 namespace promtact::harness {
 namespace argv_test {
 
 using Words = std::vector<std::string>;
 
-constexpr FlagName names[] = {
-    {"steps", 0, false}, {"c", 1, false}, {"config", 1, false}, {"keep", 2, true}};
-
-ParsedArgv split(const Words& words) {
-    return parse_argv(words, names);
-}
-
-/// "0=5 2=true | word": assignments, then positionals; or "help"; or "! problem".
-std::string shape(const ParsedArgv& parsed) {
-    if (parsed.problem) return "! " + *parsed.problem;
-    if (parsed.help) return "help";
+/// "0=5 2=true | word": values, then positionals; or "help"; or "! problem".
+std::string shape(const Words& words) {
+    std::string steps;
+    std::string config;
+    bool keep = false;
+    Words rest;
+    FlagSet flags("p", "splits words");
+    flags.text("steps", steps, "steps");
+    flags.text("c,config", config, "config");
+    flags.flag("keep", keep, "keep");
+    flags.positionals("word", rest, 0, 9, "Words.");
+    const FlagSet::Outcome outcome = flags.evaluate(words);
+    if (outcome.exit) return outcome.exit == 0 ? "help" : "! " + outcome.err.substr(3);
     std::string out;
-    for (const Assignment& a : parsed.assignments)
-        out += std::to_string(a.flag) + "=" + a.value + " ";
+    if (flags.given("steps")) out += "0=" + steps + " ";
+    if (flags.given("config")) out += "1=" + config + " ";
+    if (flags.given("keep")) out += keep ? "2=true " : "2=false ";
     out += "|";
-    for (const std::string& word : parsed.positionals)
+    for (const std::string& word : rest)
         out += " " + word;
     return out;
 }
@@ -55,9 +58,14 @@ TEST(Argv, AcceptsEverySpellingOfAFlag) {
         {"end of flags", {"--", "-steps", "--", "-h"}, "| -steps -- -h"},
         {"a lone dash is a word", {"-"}, "| -"},
         {"brackets survive", {"-config=[a,b]"}, "1=[a,b] |"},
+        {"double brackets survive", {"-c", "[[aabb]]", "[a,b]"}, "1=[[aabb]] | [a,b]"},
+        {"braces survive", {"-c", "{}", "-steps=%%"}, "0=%% 1={} |"},
+        {"value word with dashes", {"-c", "-x", "-steps", "--y=1"}, "0=--y=1 1=-x |"},
+        {"no Windows flags or terminator", {"/keep", "++", "-keep"}, "2=true | /keep ++"},
+        {"boolean before the end of flags", {"-keep", "--", "-c"}, "2=true | -c"},
     };
     for (const Row& row : rows)
-        EXPECT_EQ(shape(split(row.words)), row.expected) << row.name;
+        EXPECT_EQ(shape(row.words), row.expected) << row.name;
 }
 
 TEST(Argv, NamesWhatIsWrong) {
@@ -84,11 +92,16 @@ TEST(Argv, NamesWhatIsWrong) {
         {"escape sequence", {"-\x1b[2J"}, R"("-\x1b[2J" contains a control character)"},
         {"newline in a value", {"-config=a\nb"}, R"(contains a control character)"},
         {"C1 control in a value", {"-config", "\xC2\x9B"}, R"(contains a control character)"},
+        {"prefix", {"--conf", "a"}, R"(unknown flag "--conf")"},
+        {"negative number as a word", {"-5"}, R"(unknown flag "-5")"},
+        {"empty value before a word", {"-steps=", "5"}, R"(flag "-steps" has an empty value)"},
+        {"end of flags as value", {"-c", "--", "a"}, R"(flag "-c" needs a value)"},
+        {"unknown before a missing value", {"-bogus", "-c"}, R"(unknown flag "-bogus")"},
         {"bundled short flags", {"-ck"}, R"(unknown flag "-ck")"},
     };
     for (const Row& row : rows) {
         EXPECT_THAT(
-            shape(split(row.words)),
+            shape(row.words),
             testing::AllOf(testing::StartsWith("! "), testing::HasSubstr(row.expected)))
             << row.name;
     }
@@ -96,16 +109,19 @@ TEST(Argv, NamesWhatIsWrong) {
 
 TEST(Argv, GivesHelpUnlessSomethingBeforeItIsWrong) {
     for (const char* word : {"-h", "-help", "--h", "--help"})
-        EXPECT_EQ(shape(split({"-steps", "5", word, "-bogus"})), "help") << word;
-    EXPECT_THAT(shape(split({"-bogus", "-h"})), testing::StartsWith("! unknown flag"));
-    EXPECT_THAT(shape(split({"-help=x"})), testing::StartsWith("! unknown flag"));
+        EXPECT_EQ(shape({"-steps", "5", word, "-bogus"}), "help") << word;
+    EXPECT_THAT(shape({"-bogus", "-h"}), testing::StartsWith("! unknown flag"));
+    EXPECT_THAT(shape({"-help=x"}), testing::StartsWith("! unknown flag"));
 }
 
 TEST(Argv, LetsACommandOwnTheLetterH) {
-    const FlagName own[] = {{"h", 0, true}};
+    bool own = false;
+    FlagSet flags("p", "owns -h");
+    flags.flag("h", own, "human");
 
-    EXPECT_EQ(shape(parse_argv(Words{"-h"}, own)), "0=true |");
-    EXPECT_EQ(shape(parse_argv(Words{"-help"}, own)), "help");
+    EXPECT_EQ(flags.evaluate(Words{"-h"}).exit, std::nullopt);
+    EXPECT_TRUE(own);
+    EXPECT_EQ(flags.evaluate(Words{"-help"}).exit, 0);
 }
 
 } // namespace argv_test

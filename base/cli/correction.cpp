@@ -34,8 +34,7 @@ bool is_program(const std::string& word, const Syntax& syntax) {
 }
 
 bool is_forgotten_directory(const std::string& word, const Syntax& syntax) {
-    return syntax.positionals_max == 0 && !syntax.lacks_program &&
-           std::ranges::count(syntax.names, "directory", &FlagName::name) > 0 &&
+    return syntax.positionals_max == 0 && !syntax.lacks_program && syntax.takes_directory &&
            file_kind(word) == FileKind::directory;
 }
 
@@ -44,7 +43,7 @@ bool is_forgotten_directory(const std::string& word, const Syntax& syntax) {
 std::optional<std::vector<std::string>>
 corrected_words(std::span<const std::string> words, const Syntax& syntax) {
     if (std::ranges::count(words, "--") > 0) return std::nullopt;
-    const std::vector<std::size_t> places = parse_argv(words, syntax.names).positional_places;
+    const std::vector<std::size_t> places = syntax.split(words).positionals;
     std::vector<std::string> corrected;
     std::span<const std::string> program;
     for (std::size_t at = 0; at < words.size() && program.empty(); ++at) {
@@ -59,7 +58,7 @@ corrected_words(std::span<const std::string> words, const Syntax& syntax) {
             corrected.push_back(words[at]);
         }
     }
-    const ParsedArgv parsed = parse_argv(corrected, syntax.names);
+    const SplitWords parsed = syntax.split(corrected);
     if (parsed.problem || parsed.positionals.size() > syntax.positionals_max) return std::nullopt;
     if (!program.empty()) corrected.emplace_back("--");
     corrected.insert(corrected.end(), program.begin(), program.end());

@@ -4,19 +4,24 @@
 // What a refused command line probably meant. It is only shown, and never run.
 #pragma once
 
+#include <functional>
 #include <optional>
 #include <span>
 #include <string>
 #include <vector>
 
-#include "argv.hpp"
-
 namespace promtact::harness {
+
+struct SplitWords {
+    std::optional<std::string> problem{};   // the first thing wrong, as a sentence
+    std::vector<std::size_t> positionals{}; // the indexes of the positional words before it
+};
 
 /// What a command takes.
 struct Syntax {
-    std::span<const FlagName> names{};
+    std::function<SplitWords(std::span<const std::string>)> split{};
     std::size_t positionals_max = 0;
+    bool takes_directory = false;
     bool lacks_program = false; // it takes `-- COMMAND`, and got none
 };
 

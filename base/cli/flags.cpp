@@ -1,10 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// Values, ranges and help of flags. argv.cpp has already split the words, because CLI11 refuses
-// single-dash long flags and reads `-config=x` as `-c onfig=x`; CLI11 sees `--name=value` only.
+// The only file that includes CLI11, which finds the flags and their values among the words. It
+// would read `-config=x` as `-c onfig=x`, so it knows long names only, and gets `-name` as
+// `--name`. Values and positional words are taken as typed, because CLI11 unpacks those in
+// brackets.
 #include <algorithm>
 #include <cstdio>
+#include <deque>
 
 #include <CLI/App.hpp>
 #include <CLI/Config.hpp>
@@ -19,7 +22,6 @@
 #include <promtact/harness/flags.hpp>
 #include <promtact/harness/word.hpp>
 
-#include "argv.hpp"
 #include "correction.hpp"
 
 namespace promtact::harness {
@@ -29,18 +31,32 @@ namespace {
 constexpr std::size_t help_width = 96;
 constexpr std::size_t help_indent = 6;
 
-struct Flag {
-    std::vector<std::string> names{}; // without dashes; the last one is the canonical name
-    std::string shows{};              // "FILE", "" for a boolean
-    std::string about{};              // sentence, range and default
-    bool boolean = false;
-    bool given = false;
-    std::vector<std::string>* list = nullptr; // the target of a repeatable flag
+/// Stores a value and returns "", or returns the rule that the value breaks.
+using Store = std::function<std::string(const std::string&)>;
 
-    const std::string& name() const { return names.back(); }
-    bool answers_to(std::string_view name) const {
-        return std::ranges::find(names, name) != names.end();
-    }
+struct Flag {
+    CLI::Option* option = nullptr;
+    Store store{};
+    bool repeatable = false;
+
+    bool boolean() const { return option->get_type_size() == 0; }
+    bool answers_to(std::string_view name) const { return option->check_lname(std::string(name)); }
+};
+
+struct Assignment {
+    const Flag* flag = nullptr;
+    std::string spelled{}; // "-steps", as typed
+    std::string value{};   // never empty; "true" for a bare boolean
+};
+
+/// A command line, up to the first problem or request for help.
+struct Line : SplitWords {
+    std::span<const std::string> words{};
+    std::vector<std::string> unread{}; // CLI11 takes words from the back
+    std::size_t next = 0;              // the first word that has not been checked
+    bool flags_ended = false;
+    bool help = false;
+    std::vector<Assignment> assignments{};
 };
 
 struct Positionals {
@@ -51,16 +67,38 @@ struct Positionals {
     std::size_t max = 0;
 };
 
-std::vector<std::string> split_names(std::string_view names) {
-    std::vector<std::string> out;
-    while (true) {
-        const std::size_t comma = names.find(',');
-        out.emplace_back(names.substr(0, comma));
-        PROMTACT_ASSERT(!out.back().empty());
-        PROMTACT_ASSERT(out.back().front() != '-');
-        if (comma == std::string_view::npos) return out;
-        names.remove_prefix(comma + 1);
-    }
+std::string dashed(std::string_view name) {
+    return fmt::format("{}{}", name.size() == 1 ? "-" : "--", name);
+}
+
+bool is_flag_word(std::string_view word) {
+    return word.size() >= 2 && word.front() == '-';
+}
+
+/// Returns "-steps" for "-steps=5".
+std::string spelling(const std::string& word) {
+    return word.substr(0, word.find('='));
+}
+
+/// Returns "steps" for "-steps=5" and "--steps", and "" for a word that is no flag.
+std::string name_in(const std::string& word) {
+    return is_flag_word(word) ? spelling(word).substr(word[1] == '-' ? 2 : 1) : "";
+}
+
+bool is_help(const std::string& word) {
+    return name_in(word) == "h" || name_in(word) == "help";
+}
+
+[[noreturn]] void refuse(std::string_view kind, std::string_view word, std::string_view why) {
+    throw CLI::ValidationError(fmt::format("{} {} {}", kind, shown(word), why));
+}
+
+/// A command may hold line breaks and tabs, and no other word may.
+void require_fit(std::string_view kind, const std::string& word, bool command) {
+    std::string plain = word;
+    std::ranges::replace_if(
+        plain, [=](char c) { return command && (c == '\n' || c == '\t'); }, ' ');
+    if (const std::string_view why = unfit(plain); !why.empty()) refuse(kind, word, why);
 }
 
 /// Breaks a sentence at blanks so that no line passes help_width; later lines are indented.
@@ -83,13 +121,17 @@ std::string wrapped(std::string_view text, std::size_t indent) {
     return out;
 }
 
-std::string help_entry(const Flag& flag) {
-    std::string out;
-    for (const std::string& name : flag.names)
-        out += (out.empty() ? "  " : ", ") + dashed(name);
-    if (!flag.shows.empty()) out += " " + flag.shows;
-    return out + "\n" + wrapped(flag.about, help_indent) + "\n";
-}
+/// The manual pages and the completion are made from this layout. CLI11's own differs by version.
+class FlagLayout : public CLI::Formatter {
+  public:
+    std::string make_option(const CLI::Option* option, bool /*is_positional*/) const override {
+        std::string out;
+        for (const std::string& name : option->get_lnames())
+            out += (out.empty() ? "  " : ", ") + dashed(name);
+        return out + make_option_opts(option) + "\n" +
+               wrapped(option->get_description(), help_indent) + "\n";
+    }
+};
 
 /// Removes the paragraph "examples:" from the text, and returns it with a blank line after it.
 std::string take_examples(std::string& text) {
@@ -145,52 +187,123 @@ struct FlagSet::State {
     std::string command{};
     std::string summary{};
     std::string footer{};
-    std::vector<Flag> flags{};
+    std::deque<Flag> flags{};
     std::optional<Positionals> positionals{};
-    std::string spelled{}; // the flag CLI11 is validating, as typed
-    std::string problem{}; // what a validator of ours refused
-    std::vector<Assignment> assignments{};
-    std::vector<std::size_t> common{}; // indexes of flags
+    std::vector<const CLI::Option*> common{};
     std::vector<std::string> arguments{};
+    std::vector<Assignment> assignments{};
     std::optional<std::vector<std::string>> trailing_command{};
+    Line line{}; // what split() is working on
 
-    /// What a validator or a conversion returns to CLI11 when it refuses; the sentence is kept,
-    /// since CLI11 would prefix it with a spelling nobody typed.
-    std::string refuse(std::size_t flag, std::string_view value, std::string_view rule) {
-        const auto at = std::ranges::find(assignments, flag, &Assignment::flag);
-        PROMTACT_ASSERT(at != assignments.end());
-        problem = fmt::format("flag {} is {}, {}", shown(at->spelled), shown(value), rule);
-        return problem;
+    const Flag* find(std::string_view name) const {
+        const auto at =
+            std::ranges::find_if(flags, [=](auto& one) { return one.answers_to(name); });
+        return at == flags.end() ? nullptr : &*at;
     }
 
-    std::size_t add(std::string_view names, Flag flag) {
+    /// shows: the kind of the value in the help, unless `names` has one; "" for a boolean
+    Flag& add(std::string_view names, std::string shows, const std::string& about, Store store) {
         const std::size_t equals = names.find('=');
-        if (equals != std::string_view::npos) flag.shows = names.substr(equals + 1);
-        flag.names = split_names(names.substr(0, equals));
-        for (const std::string& name : flag.names) {
-            for (const Flag& other : flags)
-                PROMTACT_ASSERT(!other.answers_to(name));
+        if (equals != std::string_view::npos) shows = names.substr(equals + 1);
+        std::string long_names;
+        for (const std::string& name : CLI::detail::split(spelling(std::string(names)), ',')) {
+            PROMTACT_ASSERT(find(name) == nullptr);
+            long_names += (long_names.empty() ? "--" : ",--") + name;
         }
-        flags.push_back(std::move(flag));
-        return flags.size() - 1;
+        Flag& flag = flags.emplace_back(Flag{.store = std::move(store)});
+        const CLI::callback_t found = [this, &flag](const CLI::results_t&) {
+            take_flag(flag);
+            return true;
+        };
+        flag.option = app.add_option(long_names, found, about)->trigger_on_parse();
+        flag.option->type_size(shows.empty() ? 0 : 1)->option_text(shows);
+        return flag;
     }
 
-    /// Registers with CLI11. check: returns the refusal, or "" to accept; accept: stores.
-    void connect(
-        std::size_t flag, std::function<std::string(std::string&)> check,
-        const std::function<void(const std::string&)>& accept) {
-        app.add_option_function<std::string>("--" + flags[flag].name(), accept)
-            ->check(CLI::Validator(std::move(check), "", flags[flag].name()));
+    /// Checks the words that CLI11 has passed over, up to the next flag that it knows.
+    void take_other_words() {
+        for (; line.next < line.words.size(); ++line.next) {
+            const std::string& word = line.words[line.next];
+            if (line.flags_ended || !is_flag_word(word)) {
+                require_fit("word", word, positionals && positionals->name == "COMMAND");
+                if (word.empty())
+                    refuse("word", word, "is an empty word; remove it or give a value");
+                line.positionals.push_back(line.next);
+            } else if (word == "--") {
+                line.flags_ended = true;
+            } else if (find(name_in(word)) == nullptr) {
+                stop_at_unknown(word);
+            } else {
+                return;
+            }
+        }
     }
 
-    std::vector<FlagName> names() const {
-        std::vector<FlagName> out;
-        for (std::size_t i = 0; i < flags.size(); ++i) {
-            const bool multiline = flags[i].shows == "COMMAND";
-            for (const std::string& name : flags[i].names)
-                out.push_back({name, i, flags[i].boolean, flags[i].list != nullptr, multiline});
+    [[noreturn]] void stop_at_unknown(const std::string& word) const {
+        require_fit("flag", word, false);
+        const std::string name = name_in(word);
+        if (name.empty() || name.front() == '-')
+            refuse("flag", spelling(word), "is not a flag: write -name or --name");
+        if (is_help(word) && word == spelling(word)) throw CLI::CallForHelp();
+        std::vector<std::string> names;
+        for (const Flag& flag : flags)
+            std::ranges::copy(flag.option->get_lnames(), std::back_inserter(names));
+        const auto meant = nearest(name, std::vector<std::string_view>(names.begin(), names.end()));
+        throw CLI::ValidationError(
+            "unknown flag " + shown(spelling(word)) +
+            (meant ? "; did you mean " + dashed(*meant) + "?" : ""));
+    }
+
+    /// Checks and keeps the flag and the value that CLI11 has just read.
+    void take_flag(const Flag& flag) {
+        take_other_words();
+        const std::string& word = line.words[line.next];
+        const std::string spelled = spelling(word);
+        const bool is_command = flag.option->get_option_text() == "COMMAND";
+        require_fit("flag", word, is_command);
+        if (!flag.repeatable && std::ranges::count(line.assignments, &flag, &Assignment::flag) > 0)
+            refuse("flag", spelled, "is given twice; keep one");
+        const std::size_t end = line.words.size() - line.unread.size();
+        std::string value = word == spelled ? "true" : word.substr(spelled.size() + 1);
+        if (word == spelled && !flag.boolean()) {
+            if (end == line.next + 1) refuse("flag", spelled, "needs a value");
+            value = line.words[end - 1];
+            require_fit(is_flag_word(value) ? "flag" : "word", value, is_command);
+            if (value == "--" || is_help(value) || find(name_in(value)) != nullptr) {
+                refuse(
+                    "flag", spelled,
+                    fmt::format(
+                        "needs a value, but the flag {} follows; write {}={} if that is its value",
+                        shown(spelling(value)), spelled, spelling(value)));
+            }
         }
-        return out;
+        if (value.empty())
+            refuse("flag", spelled, "has an empty value; leave the flag out for its default");
+        line.assignments.push_back({&flag, spelled, std::move(value)});
+        line.next = end;
+    }
+
+    Line split(std::span<const std::string> words) {
+        line = {};
+        line.words = words;
+        for (const std::string& word : words) {
+            const bool one_dash = find(name_in(word)) != nullptr && word[1] != '-';
+            line.unread.push_back(one_dash ? "-" + word : word);
+        }
+        std::ranges::reverse(line.unread);
+        try {
+            try {
+                app.parse(line.unread);
+            } catch (const CLI::ArgumentMismatch&) { // the line ends where a value belongs
+                take_flag(*find(name_in(words.back())));
+            }
+            take_other_words();
+        } catch (const CLI::CallForHelp&) {
+            line.help = true;
+        } catch (const CLI::Error& error) {
+            line.problem = error.what();
+        }
+        return std::move(line);
     }
 
     std::string usage_line() const {
@@ -210,32 +323,34 @@ struct FlagSet::State {
         std::string out =
             fmt::format("{}: {}\n\n{}{}", command, summary, take_examples(rest), usage_line());
         if (positionals) out += "\n" + wrapped(positionals->about, 2) + "\n";
-        if (!flags.empty()) out += "\nflags (--name value or --name=value; one dash works too):\n";
-        for (const std::size_t flag : common)
-            out += help_entry(flags[flag]);
-        for (std::size_t flag = 0; flag < flags.size(); ++flag)
-            if (std::ranges::count(common, flag) == 0) out += help_entry(flags[flag]);
+        std::vector<const CLI::Option*> options = common;
+        for (const Flag& flag : flags)
+            if (std::ranges::count(common, flag.option) == 0) options.push_back(flag.option);
+        const char* title = "flags (--name value or --name=value; one dash works too)";
+        if (!flags.empty()) out += FlagLayout().make_group(title, false, options);
         if (!rest.empty()) out += "\n" + rest;
         if (out.back() != '\n') out += '\n';
         return out;
     }
 
     /// A line that offers the corrected command, or "".
-    std::string correction() const {
-        const std::vector<FlagName> known = names();
+    std::string correction() {
         const bool lacks_program = trailing_command ? trailing_command->empty()
                                                     : positionals && positionals->name == "command";
-        auto words =
-            corrected_words(arguments, {known, positionals ? positionals->max : 0, lacks_program});
+        auto words = corrected_words(
+            arguments, {.split = [this](auto tried) -> SplitWords { return split(tried); },
+                        .positionals_max = positionals ? positionals->max : 0,
+                        .takes_directory = find("directory") != nullptr,
+                        .lacks_program = lacks_program});
         if (!words) return "";
         if (trailing_command && !trailing_command->empty()) {
             words->emplace_back("--");
             words->insert(words->end(), trailing_command->begin(), trailing_command->end());
         }
-        std::string line = command;
+        std::string text = command;
         for (const std::string& word : *words)
-            line += " " + shell_word(word);
-        return printable(line) == line ? "did you mean: " + line + "\n" : "";
+            text += " " + shell_word(word);
+        return printable(text) == text ? "did you mean: " + text + "\n" : "";
     }
 
     Outcome refused(std::string_view why, std::string_view hint = "") const {
@@ -269,31 +384,10 @@ struct FlagSet::State {
     std::string boolean_hint(const std::vector<std::string>& words) const {
         if (words.empty() || !parse_boolean(words.front())) return "";
         for (const Assignment& assignment : assignments) {
-            if (flags[assignment.flag].boolean)
+            if (assignment.flag->boolean())
                 return fmt::format("; write {}={}", assignment.spelled, words.front());
         }
         return "";
-    }
-
-    /// Hands the split words to CLI11. Returns the refusal, if any.
-    std::optional<std::string> convert() {
-        std::vector<std::string> normal;
-        for (const Assignment& assignment : assignments) {
-            const Flag& flag = flags[assignment.flag];
-            if (flag.list == nullptr) normal.push_back("--" + flag.name() + "=" + assignment.value);
-        }
-        std::ranges::reverse(normal); // CLI11 takes words from the back
-        try {
-            app.parse(std::move(normal));
-        } catch (const CLI::Error& error) {
-            return problem.empty() ? std::string(error.what()) : problem;
-        }
-        for (const Assignment& assignment : assignments) {
-            Flag& flag = flags[assignment.flag];
-            flag.given = true;
-            if (flag.list != nullptr) flag.list->push_back(assignment.value);
-        }
-        return std::nullopt;
     }
 };
 
@@ -302,24 +396,27 @@ FlagSet::FlagSet(std::string_view command, std::string_view summary)
     PROMTACT_ASSERT(!command.empty());
     state_->command = command;
     state_->summary = summary;
-    state_->app.set_help_flag(); // help is ours
+    state_->app.set_help_flag(); // a command may use -h for something else
+    state_->app.allow_extras();
 }
 
 FlagSet::~FlagSet() = default;
 
 void FlagSet::text(std::string_view name, std::string& target, std::string_view help) {
     const std::string fallback = target.empty() ? "" : fmt::format(" (default {})", target);
-    const std::size_t flag =
-        state_->add(name, {.shows = "TEXT", .about = std::string(help) + fallback});
-    state_->connect(
-        flag, [](std::string&) { return std::string(); },
-        [&target](const std::string& value) { target = value; });
+    state_->add(name, "TEXT", std::string(help) + fallback, [&target](const std::string& value) {
+        target = value;
+        return "";
+    });
 }
 
 void FlagSet::texts(
     std::string_view name, std::vector<std::string>& target, std::string_view help) {
-    state_->add(
-        name, {.shows = "TEXT", .about = std::string(help) + " (repeatable)", .list = &target});
+    const auto store = [&target](const std::string& value) {
+        target.push_back(value);
+        return "";
+    };
+    state_->add(name, "TEXT", std::string(help) + " (repeatable)", store).repeatable = true;
 }
 
 void FlagSet::number(
@@ -327,64 +424,42 @@ void FlagSet::number(
     std::string_view help) {
     PROMTACT_ASSERT(min <= max);
     const std::string about = std::string(help) + range_and_default(min, max, target);
-    const std::size_t flag = state_->add(name, {.shows = "NUMBER", .about = about});
-    state_->connect(
-        flag,
-        [state = state_.get(), flag, min, max](std::string& value) {
-            const Result<std::uint64_t> number = parse_u64(value);
-            if (number && *number >= min && *number <= max) return std::string();
+    state_->add(name, "NUMBER", about, [=, &target](const std::string& value) {
+        const Result<std::uint64_t> number = parse_u64(value);
+        if (!number || *number < min || *number > max) {
             const std::string_view why =
                 number ? "which is outside" : why_no_number(value, number.error());
-            return state->refuse(flag, value, fmt::format("{}; allowed: {} to {}", why, min, max));
-        },
-        [&target](const std::string& value) { target = parse_u64(value).value_or(target); });
+            return fmt::format("{}; allowed: {} to {}", why, min, max);
+        }
+        target = *number;
+        return std::string();
+    });
 }
 
 void FlagSet::duration(
-    std::string_view names, std::uint64_t& target, std::chrono::seconds unit, std::uint64_t min,
+    std::string_view name, std::uint64_t& target, std::chrono::seconds unit, std::uint64_t min,
     std::uint64_t max, std::string_view help) {
-    const std::vector<std::string> both = split_names(names);
-    PROMTACT_ASSERT(both.size() == 2);
     PROMTACT_ASSERT(min <= max);
     const auto text = [unit](std::uint64_t count) {
         return count == 0 ? "0" : format_duration(unit * static_cast<std::int64_t>(count));
     };
     const std::string range = fmt::format("{} to {} in steps of {}", text(min), text(max), text(1));
-    const std::string about = fmt::format(
-        "{}; {} (default {}); --{} takes a plain number", help, range, text(target), both[1]);
-    const std::size_t flag = state_->add(names, {.shows = "DURATION", .about = about});
-    state_->connect(
-        flag,
-        [=, &target, state = state_.get()](std::string& value) {
-            const auto given = std::ranges::find(state->assignments, flag, &Assignment::flag);
-            const bool plain = given->spelled.ends_with(both[1]);
-            std::optional<std::uint64_t> count = whole_units(value, unit);
-            if (plain) {
-                const Result<std::uint64_t> number = parse_u64(value);
-                count = number ? std::optional(*number) : std::nullopt;
-            }
-            if (!count || *count < min || *count > max) {
-                const std::string allowed = plain ? fmt::format("a number from {} to {}", min, max)
-                                                  : "a duration from " + range;
-                return state->refuse(flag, value, "but must be " + allowed);
-            }
-            target = *count;
-            return std::string();
-        },
-        [](const std::string&) {});
+    const std::string about = fmt::format("{}; {} (default {})", help, range, text(target));
+    state_->add(name, "DURATION", about, [=, &target](const std::string& value) {
+        const std::optional<std::uint64_t> count = whole_units(value, unit);
+        if (!count || *count < min || *count > max) return "but must be a duration from " + range;
+        target = *count;
+        return std::string();
+    });
 }
 
 void FlagSet::flag(std::string_view name, bool& target, std::string_view help) {
     const std::string fallback = target ? " (default true)" : "";
-    const std::size_t flag =
-        state_->add(name, {.about = std::string(help) + fallback, .boolean = true});
-    state_->connect(
-        flag,
-        [state = state_.get(), flag](std::string& value) {
-            if (parse_boolean(value)) return std::string();
-            return state->refuse(flag, value, "but must be true or false");
-        },
-        [&target](const std::string& value) { target = parse_boolean(value).value_or(target); });
+    state_->add(name, "", std::string(help) + fallback, [&target](const std::string& value) {
+        const std::optional<bool> boolean = parse_boolean(value);
+        target = boolean.value_or(target);
+        return boolean ? "" : "but must be true or false";
+    });
 }
 
 void FlagSet::choice(
@@ -399,19 +474,18 @@ void FlagSet::choice(
         shows = "NAME";
         about += fmt::format(": {}", strings::joined(allowed, ", "));
     }
-    const std::size_t flag = state_->add(name, {.shows = shows, .about = about + fallback});
-    state_->connect(
-        flag,
-        [state = state_.get(), flag, allowed = std::move(allowed)](std::string& value) {
-            if (std::ranges::find(allowed, value) != allowed.end()) return std::string();
-            const std::vector<std::string_view> candidates(allowed.begin(), allowed.end());
-            const auto meant = nearest(value, candidates);
-            std::string rule =
-                fmt::format("but must be one of: {}", strings::joined(allowed, ", "));
-            if (meant) rule += fmt::format("; did you mean {}?", *meant);
-            return state->refuse(flag, value, rule);
-        },
-        [&target](const std::string& value) { target = value; });
+    const auto store = [&target, allowed = std::move(allowed)](const std::string& value) {
+        if (std::ranges::find(allowed, value) != allowed.end()) {
+            target = value;
+            return std::string();
+        }
+        const std::vector<std::string_view> candidates(allowed.begin(), allowed.end());
+        std::string rule = fmt::format("but must be one of: {}", strings::joined(allowed, ", "));
+        if (const auto meant = nearest(value, candidates))
+            rule += fmt::format("; did you mean {}?", *meant);
+        return rule;
+    };
+    state_->add(name, shows, about + fallback, store);
 }
 
 void FlagSet::positionals(
@@ -428,11 +502,10 @@ void FlagSet::footer(std::string_view text) {
 }
 
 void FlagSet::common(std::initializer_list<std::string_view> names) {
-    const std::vector<FlagName> known = state_->names();
     for (const std::string_view name : names) {
-        const auto found = std::ranges::find(known, name, &FlagName::name);
-        PROMTACT_ASSERT(found != known.end());
-        state_->common.push_back(found->flag);
+        const Flag* flag = state_->find(name);
+        PROMTACT_ASSERT(flag != nullptr);
+        state_->common.push_back(flag->option);
     }
 }
 
@@ -442,9 +515,7 @@ void FlagSet::trailing_command(std::span<const std::string> given) {
 
 FlagSet::Outcome FlagSet::evaluate(std::span<const std::string> arguments) {
     State& state = *state_;
-    const std::vector<FlagName> names = state.names();
-    const bool command_follows = state_->positionals && state_->positionals->name == "COMMAND";
-    ParsedArgv parsed = parse_argv(arguments, names, command_follows);
+    Line parsed = state.split(arguments);
     if (parsed.help) return {0, state.help(), ""};
     state.arguments.assign(arguments.begin(), arguments.end());
     if (parsed.problem) {
@@ -453,13 +524,20 @@ FlagSet::Outcome FlagSet::evaluate(std::span<const std::string> arguments) {
         return state.refused(hint.empty() ? *parsed.problem : "a command must follow --", hint);
     }
     state.assignments = std::move(parsed.assignments);
-    if (const auto problem = state.check_positionals(parsed.positionals)) {
+    std::vector<std::string> words;
+    for (const std::size_t at : parsed.positionals)
+        words.push_back(arguments[at]);
+    if (const auto problem = state.check_positionals(words)) {
         // `true` and `false` are programs too.
-        const bool is_value = !state.boolean_hint(parsed.positionals).empty();
+        const bool is_value = !state.boolean_hint(words).empty();
         return state.refused(*problem, is_value ? "" : state.correction());
     }
-    if (const auto problem = state.convert()) return state.refused(*problem);
-    if (state.positionals) *state.positionals->target = std::move(parsed.positionals);
+    for (const auto& [flag, spelled, value] : state.assignments) {
+        if (const std::string rule = flag->store(value); !rule.empty())
+            return state.refused(
+                fmt::format("flag {} is {}, {}", shown(spelled), shown(value), rule));
+    }
+    if (state.positionals) *state.positionals->target = std::move(words);
     return {};
 }
 
@@ -476,16 +554,15 @@ int FlagSet::suggest_correction(int exit) const {
 }
 
 bool FlagSet::given(std::string_view name) const {
-    for (const Flag& flag : state_->flags)
-        if (flag.answers_to(name)) return flag.given;
-    PROMTACT_UNREACHABLE(); // asked for a flag that was never registered
+    const Flag* flag = state_->find(name);
+    if (flag == nullptr) PROMTACT_UNREACHABLE(); // asked for a flag that was never registered
+    return std::ranges::count(state_->assignments, flag, &Assignment::flag) > 0;
 }
 
 std::optional<std::string>
 FlagSet::given_besides(std::initializer_list<std::string_view> names) const {
     for (const Assignment& assignment : state_->assignments) {
-        const Flag& flag = state_->flags[assignment.flag];
-        const auto named = [&flag](std::string_view name) { return flag.answers_to(name); };
+        const auto named = [&](std::string_view name) { return assignment.flag->answers_to(name); };
         if (std::ranges::none_of(names, named)) return assignment.spelled;
     }
     return std::nullopt;

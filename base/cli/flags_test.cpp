@@ -259,25 +259,21 @@ TEST(Flags, ShowTheKindOfAValueAndOnlyRangesThatMeanSomething) {
     EXPECT_EQ(flags.given_besides({"any"}), "-config");
 }
 
-TEST(Flags, TakeADurationUnderOneNameAndANumberUnderTheOther) {
+TEST(Flags, TakeADurationInWholeUnits) {
     const auto parsed = [](const Words& words) {
         std::uint64_t minutes = 5;
         FlagSet flags("promtact time", "time");
-        flags.duration("timeout,minutes", minutes, std::chrono::minutes{1}, 0, 120, "limit");
+        flags.duration("timeout", minutes, std::chrono::minutes{1}, 0, 120, "limit");
         const FlagSet::Outcome outcome = flags.evaluate(words);
         return outcome.exit ? outcome.err : std::to_string(minutes);
     };
     EXPECT_EQ(parsed({}), "5");
     EXPECT_EQ(parsed({"--timeout", "1h30m"}), "90");
     EXPECT_EQ(parsed({"-timeout=0"}), "0");
-    EXPECT_EQ(parsed({"--minutes", "7"}), "7");
     for (const char* bad : {"7", "90s", "3h", "soon"}) {
         EXPECT_THAT(parsed({"-timeout", bad}), testing::HasSubstr("from 0 to 2h in steps of 1m"))
             << bad;
     }
-    for (const char* bad : {"7m", "121"})
-        EXPECT_THAT(parsed({"-minutes", bad}), testing::HasSubstr("number from 0 to 120")) << bad;
-    EXPECT_THAT(parsed({"-minutes=1", "-timeout=1m"}), testing::HasSubstr("twice"));
 }
 
 TEST(Flags, WrapLongHelpTexts) {

@@ -101,8 +101,8 @@ TEST_F(Simulate, ARecordingReplaysAndDiffers) {
     const std::string file = write("chaos.json", chaos());
     const std::string one = path("one.json");
     const std::string two = path("two.json");
-    EXPECT_EQ(run(run_simulate, good_, {"-c", file, "--record", one}).exit, 0);
-    EXPECT_EQ(run(run_simulate, good_, {"-c", file, "--record", two, "--seed", "2"}).exit, 0);
+    EXPECT_EQ(run(run_simulate, good_, {"-c", file, "--out", one}).exit, 0);
+    EXPECT_EQ(run(run_simulate, good_, {"-c", file, "--out", two, "--seed", "2"}).exit, 0);
     const Ran replayed = run(run_replay, good_, {one});
     EXPECT_EQ(replayed.exit, 0);
     EXPECT_THAT(replayed.out, HasSubstr("the same, event by event"));
@@ -120,13 +120,13 @@ TEST_F(Simulate, AStepThatNeverEndsIsStuck) {
     const Tool loops{.program = "tool", .protocols = {chatter({.loops = true})}};
     const std::string file = write("loops.json", {.nodes = 3, .steps = 50});
     for (const char* twin : {"--twin=false", "--twin"}) {
-        const std::vector<std::string> words{"-c", file, "--step-seconds", "1", twin};
+        const std::vector<std::string> words{"-c", file, "--step-timeout", "1s", twin};
         EXPECT_EXIT(run_simulate(loops, words), ::testing::ExitedWithCode(1), "verdict   stuck");
     }
     // The control.
     const std::string many = write("many.json", {.nodes = 3, .steps = 30});
     const Tool idle{.program = "tool", .protocols = {chatter()}};
-    EXPECT_EQ(run(run_simulate, idle, {"-c", many, "--step-seconds", "1"}).exit, 0);
+    EXPECT_EQ(run(run_simulate, idle, {"-c", many, "--step-timeout", "1s"}).exit, 0);
 }
 
 /// Its clusters are made by a function that does only this.
@@ -158,7 +158,7 @@ TEST_F(Simulate, AClusterThatIsNeverMadeIsStuck) {
         for (volatile bool on = true; on;) {
         }
     });
-    const std::vector<std::string> words{"-c", file, "--step-seconds", "1"};
+    const std::vector<std::string> words{"-c", file, "--step-timeout", "1s"};
     EXPECT_EXIT(run_simulate(loops, words), ::testing::ExitedWithCode(1), "verdict   stuck");
 }
 
@@ -193,7 +193,7 @@ TEST_F(Simulate, AnInterruptedRunSaysHowFarItCame) {
     const Tool tool{.program = "tool", .protocols = {protocol<testing::Chatter>("c", parts)}};
     const std::string file = write("long.json", {.nodes = 3, .steps = 1'000'000'000});
     for (const char* twin : {"--twin=false", "--twin"}) {
-        const std::vector<std::string> words{"-c", file, "--record", path("run.json"), twin};
+        const std::vector<std::string> words{"-c", file, "--out", path("run.json"), twin};
         const auto told_on_stderr = [&] {
             ::dup2(STDERR_FILENO, STDOUT_FILENO);
             std::exit(run_simulate(tool, words));
@@ -222,20 +222,20 @@ TEST_F(Commands, NoFileIsWrittenOverThatWasNotMeant) {
     const std::string note = path("note.txt");
     std::ofstream(note) << "of somebody else";
     const std::string kept = path("kept.json");
-    ASSERT_EQ(run(run_simulate, good_, {"-c", file, "--record", kept}).exit, 0);
-    ASSERT_EQ(run(run_simulate, good_, {"-c", file, "--record", kept}).exit, 0) << "one like it";
+    ASSERT_EQ(run(run_simulate, good_, {"-c", file, "--out", kept}).exit, 0);
+    ASSERT_EQ(run(run_simulate, good_, {"-c", file, "--out", kept}).exit, 0) << "one like it";
     std::filesystem::create_symlink(file, path("link.json"));
     const auto refused = [&](auto command, std::vector<std::string> words, const char* why) {
         const Ran ran = run(command, bad_, words);
         EXPECT_EQ(ran.exit, 2) << words.back();
         EXPECT_THAT(ran.err, HasSubstr(why));
     };
-    refused(run_simulate, {"-c", file, "--record", file}, "is read by this command");
+    refused(run_simulate, {"-c", file, "--out", file}, "is read by this command");
     refused(run_simulate, {"-c", file, "--html", path("link.json")}, "is read by this command");
     refused(run_simulate, {"-c", file, "--html", note}, "holds something else");
     refused(run_simulate, {"-c", file, "--html", kept}, "holds something else");
     const std::string twice = path("new.json");
-    refused(run_simulate, {"-c", file, "--record", twice, "--html", twice}, "two files to write");
+    refused(run_simulate, {"-c", file, "--out", twice, "--html", twice}, "two files to write");
     refused(run_sweep, {"-c", file, "--out", file}, "is read by this command");
     refused(run_sweep, {"-c", file, "--out", kept}, "holds something else");
     refused(run_shrink, {kept, "--out", kept}, "is read by this command");

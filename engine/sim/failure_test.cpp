@@ -79,7 +79,7 @@ TEST_F(Failure, IsKeptWhenASmallerRunEndsTheProcess) {
 
 TEST_F(Failure, IsKeptWhenASmallerRunNeverEnds) {
     const Ran ran =
-        swept(fragile({.loops = true}), write("a.json", quiet(100)), {"--seed-seconds", "1"});
+        swept(fragile({.loops = true}), write("a.json", quiet(100)), {"--timeout", "1s"});
     EXPECT_EQ(ran.exit, 1);
     EXPECT_THAT(ran.out, HasSubstr("took longer than 1 s"));
     EXPECT_EQ(kept().size(), 1U);

@@ -82,7 +82,7 @@ case $2 in
     expect 0 "\"exit_code\": $status," cat answer
     # A run that does not test the disk reports the stored verdict.
     expect 0 '(NOT qualified|undecided): .*(the run in .*Z-|too short)' \
-      last_line promtact gates run uring_probe --dir disk --verbose
+      last_line promtact gates run uring_probe --directory disk --verbose
     expect 1 '^This host is NOT qualified: tmpfs' last_line "${durable[@]}" --require-qualified
     ;;
   DamagedBlock) # which only the full class reaches
@@ -160,7 +160,7 @@ END
     ;;
   DroppedFlushes)
     disk ext4 nobarrier
-    expect 0 '^1$' grep -c 'mounted with nobarrier' <(promtact gates run durable_write_file --duration 200ms --dir disk)
+    expect 0 '^1$' grep -c 'mounted with nobarrier' <(promtact gates run durable_write_file --duration 200ms --directory disk)
     expect 1 'NOT suitable: ext4 is mounted with nobarrier' "${durable[@]}" --directory disk
     expect 1 'not run +[A-Za-z, ]*Latency over time.*host is NOT qualified: ext4 is mounted with nobarrier' \
       "${durable[@]}" direct_wal --directory disk
@@ -276,7 +276,7 @@ END
     ;;
   HostOnly)
     disk ext4 rw
-    promtact gates --host-only --dir disk --duration 200ms --json >answer 2>progress || [[ $? =~ ^(1|77)$ ]]
+    promtact gates --host-only --directory disk --duration 200ms --json >answer 2>progress || [[ $? =~ ^(1|77)$ ]]
     expect 0 '"exit_code": (1|77),' cat answer # it is too short to qualify
     expect 0 'hardware_health.*direct_wal.*durable_write_file.*host_health.*disk_at_work.*link_delay' grep '"id"' answer
     expect 1 '^$' grep -E '"id": "(raft|seed|engine|cluster|linear|crash|tla)' answer
@@ -424,7 +424,7 @@ END
     imitate sdzz "$(findmnt -no SOURCE disk)"
     mkdir names numbers && ln -s "$work/sdzz" names && ln -s "$work/sdzz" "numbers/$(<sdzz/dev)"
     mount --bind names /sys/block && mount --bind names /sys/class/block && mount --bind numbers /sys/dev/block
-    verdict() { "${nobody[@]}" promtact gates run hardware_health --dir disk --out disk/out 2>&1 | tail -n 1 || true; }
+    verdict() { "${nobody[@]}" promtact gates run hardware_health --directory disk --out disk/out 2>&1 | tail -n 1 || true; }
     expect 0 '^This host is .*; the health of sdzz was not read: .*run the gates as root' verdict
     mkdir sdzz/device && echo QEMU >sdzz/device/vendor
     expect 0 '^This host is [^;]*$' verdict

@@ -164,8 +164,7 @@ int storage_command(std::span<const std::string> words) {
     add_bench_flags(flags, options.common);
     flags.number("rounds", options.rounds, 1, 100, "number of rounds");
     flags.text("duration=DURATION", options.duration, "time per row and round, 1ms to 1m");
-    flags.text(
-        "html,picture=FILE", options.picture, "also write an HTML page with charts to this file");
+    flags.text("html=FILE", options.picture, "also write an HTML page with charts to this file");
     flags.footer(storage_footer);
     if (const auto exit = flags.parse(words.subspan(1))) return *exit;
     if (const auto wrong = bench_contradiction(options.common))

@@ -44,7 +44,7 @@ int bench_exit_code(const std::vector<gates::GateRecord>& records) {
 }
 
 void add_bench_flags(FlagSet& flags, BenchCommon& common) {
-    flags.text("directory,dir=DIR", common.directory, "directory for the test file");
+    flags.text("directory=DIR", common.directory, "directory for the test file");
     flags.text(
         "out=DIR", common.out, "folder of campaigns to add the result to; default: write none");
     flags.text("host=NAME", common.host, "slug that names this host in results; default: derived");

@@ -359,11 +359,11 @@ Result<void> check_flags(const Job& job, const FlagSet& flags) {
         return Error{Errc::invalid_argument, 0, std::move(cause)};
     };
     const auto link_flag = flags.given_besides(
-        {"c",          "config",      "out",          "seed",         "json",        "junit",
-         "html",       "yes-really",  "faults",       "runs",         "time",        "kinds",
-         "weights",    "shard",       "shrink-time",  "reruns",       "save",        "search",
-         "jobs",       "no-feedback", "maelstrom",    "node-program", "consistency", "accept",
-         "keep-going", "longest-run", "no-checklist", "sudo"});
+        {"c",           "config",       "out",          "seed",        "json",     "junit",
+         "html",        "yes-really",   "faults",       "runs",        "duration", "weights",
+         "shard",       "shrink-time",  "reruns",       "save",        "search",   "jobs",
+         "no-feedback", "maelstrom",    "node-program", "consistency", "accept",   "keep-going",
+         "longest-run", "no-checklist", "sudo"});
     if (!job.config.empty() && job.loopback.empty() && link_flag)
         return bad(*link_flag + " cannot be combined with a scenario; add a fault to the file");
     if (job.config.empty() && (job.json || flags.given("out")))

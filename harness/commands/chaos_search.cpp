@@ -13,14 +13,14 @@ ChaosSearchFlags::ChaosSearchFlags(FlagSet& flags) : flags_(flags) {
     flags.number("faults", faults_, 0, 32, "search: random faults to add to each run, at most");
     flags.number("runs", runs_, 1, 1'000'000, "search: number of random runs, over all shards");
     flags.text(
-        "duration,time=DURATION", time_,
+        "duration=DURATION", time_,
         "search: start runs for this long instead of --runs, such as 10m");
     flags.number(
         "jobs", jobs_, 0, 64,
         "search: clusters at once; 0: one per core (at most 8; 1 without {data} or containers)");
     flags.flag("no-feedback", no_feedback_, "search: aim no fault at what earlier runs showed");
     flags.text(
-        "weights,kinds=LIST", kinds_,
+        "weights=LIST", kinds_,
         "search: the kinds to draw, such as crash=5,pause or uniform; power=0: all but that");
     flags.text(
         "shard=I/N", shard_, "search: run part I/N; auto or auto/N asks MPI, Slurm or Kubernetes");
@@ -43,7 +43,7 @@ Result<std::optional<chaos::SearchOptions>> ChaosSearchFlags::options() const {
     };
     const std::uint64_t faults = search_ && !flags_.given("faults") ? 20 : faults_;
     if (!kinds_.empty() && faults == 0)
-        return bad("--weights or --kinds needs --faults, the number of random faults per run");
+        return bad("--weights needs --faults, the number of random faults per run");
     if (!search_ && !flags_.given("faults") && !flags_.given("runs") && time_.empty()) {
         for (const std::string name :
              {"shard", "shrink-time", "reruns", "save", "jobs", "no-feedback", "accept",
@@ -56,12 +56,11 @@ Result<std::optional<chaos::SearchOptions>> ChaosSearchFlags::options() const {
         return std::optional<chaos::SearchOptions>{};
     }
     if (flags_.given("runs") && !time_.empty())
-        return bad("--runs and --duration (or --time) exclude each other");
+        return bad("--runs and --duration exclude each other");
     const std::string usual_time = search_ && !flags_.given("runs") ? "10m" : "0";
     const auto time = parse_duration(time_.empty() ? usual_time : time_);
-    if (!time) return bad("--duration (or --time): " + time.error().context);
-    if (!time_.empty() && time->count() == 0)
-        return bad("--duration (or --time) is 0: nothing would be run");
+    if (!time) return bad("--duration: " + time.error().context);
+    if (!time_.empty() && time->count() == 0) return bad("--duration is 0: nothing would be run");
     const auto shrink_time = parse_duration(shrink_time_);
     if (!shrink_time) return bad("--shrink-time: " + shrink_time.error().context);
     auto longest_run = parse_duration(longest_run_.empty() ? "0" : longest_run_);

@@ -193,8 +193,7 @@ Result<Conclusion> check_history_file(const CheckFlags& flags, const std::string
     const std::string& path = flags.files.front();
     const auto timeout = parse_duration(flags.timeout);
     if (!timeout) {
-        return Error{
-            Errc::invalid_argument, 0, "--duration or --timeout: " + timeout.error().context};
+        return Error{Errc::invalid_argument, 0, "--duration: " + timeout.error().context};
     }
     PROMTACT_TRY_ASSIGN(std::string text, load_history_text(path));
     std::string_view model = flags.model;
@@ -303,7 +302,7 @@ int run_check(std::span<const std::string> arguments) {
         "order", flags.order, {"auto", "file", "time"},
         "what orders the events; auto: both must give one verdict");
     set.text(
-        "duration,timeout=DURATION", flags.timeout,
+        "duration=DURATION", flags.timeout,
         "time limit of the search on registers and locks; 0 for none");
     set.number(
         "max-states", flags.max_states, 1, 1'000'000'000, "state limit, which bounds the memory");

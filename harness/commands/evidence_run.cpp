@@ -207,8 +207,7 @@ int evidence_run_command(std::span<const std::string> words) {
         "out=DIR", options.out, "folder of campaigns to add the result to; default: write none");
     flags.text("host=NAME", options.host, "slug that names this host in results; default: derived");
     flags.text("log=FILE", options.log, "file for the command's output");
-    flags.duration(
-        "timeout,minutes", options.minutes, std::chrono::minutes{1}, 1, 2880, "time limit");
+    flags.duration("timeout", options.minutes, std::chrono::minutes{1}, 1, 2880, "time limit");
     flags.positionals("command", options.command, 1, 256, "the command and its arguments");
     flags.footer(evidence_run_footer);
     if (const auto exit = flags.parse(words.subspan(1))) return *exit;

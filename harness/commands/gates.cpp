@@ -181,7 +181,7 @@ void add_run_flags(FlagSet& flags, RunOptions& options) {
     flags.flag("verbose", options.verbose, "print every check and measurement");
     flags.flag("json", options.json, "print one JSON object instead of lines");
     flags.text(
-        "directory,dir=DIR", options.directory,
+        "directory=DIR", options.directory,
         "directory whose storage to test; default: --out if given, else the current one");
     flags.text(
         "max-p99=DURATION", options.max_p99,
@@ -599,7 +599,7 @@ int reap_command(std::span<const std::string> arguments) {
         "out=DIR", out,
         "the --out of the killed run; default: results/hosts if it exists, else "
         "~/.local/state/promtact/hosts");
-    flags.text("directory,dir=DIR", directory, "the --directory of the killed run");
+    flags.text("directory=DIR", directory, "the --directory of the killed run");
     flags.footer(
         "examples:\n  promtact gates reap --directory /var/lib/data\n\n" + std::string(look_exits));
     if (const std::optional<int> code = flags.parse(arguments); code.has_value()) return *code;

@@ -71,7 +71,7 @@ struct Target {
     std::string directory{};
 
     void add_to(FlagSet& flags) {
-        flags.text("directory,dir=DIR", directory, "directory on the disk to test");
+        flags.text("directory=DIR", directory, "directory on the disk to test");
         listener.add_to(flags);
         flags.footer(fmt::format("{}{}", examples, footer));
     }

@@ -101,7 +101,7 @@ int run_gates_summary(std::span<const std::string> arguments) {
     FlagSet flags("promtact gates summary", "Compares the results of many hosts, worst first.");
     flags.texts("expect=FILE", lists, "hosts that must have a result: NAME [ADDRESS] on each line");
     flags.duration(
-        "max-age,max-age-hours", age_hours, std::chrono::hours{1}, 0, gates_summary::age_hours_max,
+        "max-age", age_hours, std::chrono::hours{1}, 0, gates_summary::age_hours_max,
         "an older pass, or one from the future, leaves its host undecided; 0 for no limit");
     question.add_to(flags);
     flags.text("html=FILE", outputs.html, "write one page with the hosts and the network");

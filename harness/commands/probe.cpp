@@ -211,7 +211,7 @@ int run_probe(std::span<const std::string> arguments) {
     FlagSet flags("promtact probe", "report this host's kernel features and privileges");
     flags.number("entries", options.entries, 1, 32768, "size of the test ring");
     flags.text(
-        "directory,dir=DIR", options.directory,
+        "directory=DIR", options.directory,
         "where storage gates would put their files; default: the current directory");
     flags.text("results=DIRS", options.results, "folders with gate results, separated by colons");
     options.profile.add_to(flags);

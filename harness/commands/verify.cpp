@@ -122,10 +122,9 @@ int run_verify(std::span<const std::string> arguments) {
     flags.text("jar=FILE", request.jar, "path of tla2tools.jar; default: $TLA2TOOLS_JAR");
     flags.text(
         "spec=DIR", request.spec, "directory of the specification; default: the built-in copy");
-    flags.text(
-        "out,record=DIR", request.record, "directory in which to save NAME.json for each check");
+    flags.text("out=DIR", request.record, "directory in which to save NAME.json for each check");
     flags.text("timeout=DURATION", request.timeout, "time limit for each check");
-    flags.number("jobs,workers", request.run.workers, 0, 1024, "TLC threads; 0: one for each core");
+    flags.number("jobs", request.run.workers, 0, 1024, "TLC threads; 0: one for each core");
     flags.number("seed=SEED", request.run.seed, 0, UINT64_MAX, "first seed for trace validation");
     flags.number("runs", request.run.runs, 1, 1000, "simulated runs for trace validation");
     flags.flag("counterexample", request.counterexample, "print counterexamples of mutants too");

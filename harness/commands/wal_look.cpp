@@ -271,7 +271,7 @@ int wal_dump(std::span<const std::string> words) {
     flags.flag("records", options.records, "show each record too");
     flags.flag("payload", options.payload, "with its payload in hexadecimal");
     flags.number("from", options.from, 0, UINT64_MAX, "first LSN to show");
-    flags.number("to,through", options.through, 0, UINT64_MAX, "last LSN to show");
+    flags.number("to", options.through, 0, UINT64_MAX, "last LSN to show");
     flags.number(
         "segment", segment, 1, UINT64_MAX,
         "show every block of this segment by itself instead, valid or not");

@@ -182,9 +182,9 @@ int wal_import(std::span<const std::string> words) {
         "promtact wal import",
         "Creates a log from an export, with the same LSNs, tags and payloads.");
     flags.positionals("directory", paths, 1, 1, "directory for the new log");
-    flags.text("file,from=FILE", from, "file to read the export from; - is standard input");
+    flags.text("file=FILE", from, "file to read the export from; - is standard input");
     flags.flag("accept-gaps", options.accept_gaps, "replace missing records with void records");
-    flags.footer(wal_footer("import /data/copy --from log.jsonl"));
+    flags.footer(wal_footer("import /data/copy --file log.jsonl"));
     if (const auto exit = flags.parse(words)) return *exit;
     const auto input = open_wal_input(from);
     if (!input) return wal_fail("import", input.error());

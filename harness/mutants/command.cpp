@@ -51,7 +51,7 @@ void define(harness::FlagSet& set, Flags& flags) {
     set.text("scenarios=DIR", flags.scenarios, "folder with the raft-*.json scenarios");
     set.text(
         "strategies=LIST", flags.strategies, "random, swarm, pct, guided; several with commas");
-    set.text("timeout,limit=DURATION", flags.limit, "CPU time limit per mutant and strategy");
+    set.text("timeout=DURATION", flags.limit, "CPU time limit per mutant and strategy");
     set.text("from=SEED", flags.from, "first seed");
     set.number("faults", flags.faults, 0, 1000, "faults drawn for each seed");
     set.number("jobs", flags.jobs, 1, 1024, "processes");
@@ -82,7 +82,7 @@ std::string together(const harness::FlagSet& set, const Flags& flags) {
     if (!flags.only.empty())
         return flags.only.front() + " has no meaning with --again, which chooses by --from";
     const auto other = set.given_besides(
-        {"again", "count", "from", "scenarios", "limit", "faults", "jobs", "shrink-runs"});
+        {"again", "count", "from", "scenarios", "timeout", "faults", "jobs", "shrink-runs"});
     return other ? *other + " has no meaning with --again" : "";
 }
 

@@ -9,4 +9,4 @@ set -eu
 cd "$2"
 from=$(git rev-parse --short=8 HEAD 2>/dev/null || echo 1)
 set -- "$1" results/hosts/*/raft_mutants.json
-exec "$1" score --again "$2" --count 10 --limit 40s --shrink-runs 0 --from "0x$from"
+exec "$1" score --again "$2" --count 10 --timeout 40s --shrink-runs 0 --from "0x$from"

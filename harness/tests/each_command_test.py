@@ -44,7 +44,7 @@ def listed():
 def simulator():
     for seed in (1, 2):
         shell("promtact simulate -c examples/scenarios/leader-partition.json "
-              f"--seed {seed} --record {seed}.json", "pass")
+              f"--seed {seed} --out {seed}.json", "pass")
     shell("promtact replay 1.json", "the same, event by event")
     shell("promtact diff 1.json 2.json", r"^event \d+:", 1)
     shell("promtact sim --seed 1 --steps 200", "[0-9a-f]{16}")

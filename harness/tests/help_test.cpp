@@ -97,7 +97,7 @@ std::map<std::string, std::string> all_pages() {
     return pages;
 }
 
-/// What is wrong with a line such as "  --jobs, --workers NUMBER". docs/reference/commands.md has
+/// What is wrong with a line such as "  --runs, --seeds NUMBER". docs/reference/commands.md has
 /// the table.
 std::string flag_problem(const std::string& line) {
     static const std::set<std::string> older{
@@ -113,7 +113,6 @@ std::string flag_problem(const std::string& line) {
     if (older.contains(name) || name.ends_with("-seconds")) return "lacks the common name";
     if (name == "--config" || (name == "-c" && words[1] != "--config"))
         return "is not -c, --config";
-    if (name == "--directory" && words[1] != "--dir") return "lacks --dir";
     if (words.back() == "TEXT") return "does not say what its value is";
     if (kinds.contains(name) && kinds.at(name) != words.back())
         return "takes another kind of value";

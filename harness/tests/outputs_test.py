@@ -29,7 +29,7 @@ FILES = {
     "chaos": ("-c absent --yes-really --search", "junit html save"),
     "compose": ("compose.json", "out"),
     "powercut": ("-c absent", "junit html"),
-    "bench storage": ("--dir .", "html"),
+    "bench storage": ("--directory .", "html"),
     "evidence run": ("-id a -title t -qualifies base -- echo text", "log"),
     "gates summary": ("fleet", "html csv paths-csv prometheus json-file"),
     "gates watch": (f"--pid {os.getpid()} --duration 1s", "html"),

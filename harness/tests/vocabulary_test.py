@@ -146,7 +146,7 @@ class Vocabulary(unittest.TestCase):
         fault = {"type": "loss", "probability": 1}
         (self.root / "s.json").write_text(json.dumps(
             {"protocol": "paxos", "seed": 1, "nodes": 3, "steps": 50, "faults": [fault]}))
-        self.call("simulate -c s.json --record case.json")
+        self.call("simulate -c s.json --out case.json")
         case = self.root / "case.json"
         self.assertIn("fault never fired", case.read_text())
         case.write_text(case.read_text().replace("never fired", "never struck"))

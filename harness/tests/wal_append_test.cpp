@@ -135,7 +135,7 @@ TEST_F(WalAppend, TheLastLsnIsTakenAndTheNextRefusedWithTheRemedy) {
     EXPECT_EQ(wal({"verify", log}).exit, 0);
     EXPECT_EQ(wal({"create", path("more"), "-first-lsn", "4611686018427387903"}).exit, 2);
     write(path("lines"), wal({"export", log}).out);
-    EXPECT_EQ(wal({"import", path("copy"), "-from", path("lines")}).exit, 0);
+    EXPECT_EQ(wal({"import", path("copy"), "-file", path("lines")}).exit, 0);
     EXPECT_EQ(records_of(path("copy")), records_of(log));
 }
 

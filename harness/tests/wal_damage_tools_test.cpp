@@ -18,7 +18,7 @@ class WalDamageTools : public WalTools {
   protected:
     [[nodiscard]] std::string import_error(const std::string& text, int exit) const {
         write(path("lines"), text);
-        const Finish refused = wal({"import", path("made"), "-from", path("lines")});
+        const Finish refused = wal({"import", path("made"), "-file", path("lines")});
         EXPECT_EQ(refused.exit, exit) << refused.err;
         EXPECT_FALSE(fs::exists(path("made")));
         EXPECT_FALSE(fs::exists(path("made.promtact-part")));
@@ -71,8 +71,8 @@ TEST_F(WalDamageTools, ASalvageCountsWhatIsMissingAtTheEndAndExitsSo) {
     EXPECT_THAT(saved.out, HasSubstr(R"(,"last":20000})"));
     EXPECT_THAT(saved.out, HasSubstr(R"(,"unread":)"));
     write(path("lines"), saved.out);
-    EXPECT_EQ(wal({"import", path("copy"), "-from", path("lines")}).exit, 3);
-    EXPECT_EQ(wal({"import", path("copy"), "-from", path("lines"), "-accept-gaps"}).exit, 0);
+    EXPECT_EQ(wal({"import", path("copy"), "-file", path("lines")}).exit, 3);
+    EXPECT_EQ(wal({"import", path("copy"), "-file", path("lines"), "-accept-gaps"}).exit, 0);
     EXPECT_THAT(wal({"verify", path("copy")}).out, HasSubstr("records 1 to 20000 (20000)"));
 }
 
@@ -310,7 +310,7 @@ TEST_F(WalDamageTools, AnImportDoesNotBlameItsInputForAFullDisk) {
     fs::create_directory(path("full"));
 
     const Finish full = wal_as(
-        {.full_mounts = {path("full")}}, {"import", path("full/new"), "-from", path("lines")});
+        {.full_mounts = {path("full")}}, {"import", path("full/new"), "-file", path("lines")});
 
     EXPECT_EQ(full.exit, 3);
     EXPECT_THAT(full.err, HasSubstr("full/new"));

@@ -87,8 +87,8 @@ TEST_F(WalPlaces, ADirectoryThatRootMakesBelongsToTheOwnerOfItsPlace) {
     make_small(home + "/log");
     write(path("lines"), wal({"export", home + "/log"}).out);
 
-    EXPECT_EQ(wal({"import", home + "/copy", "-from", path("lines")}).exit, 0);
-    EXPECT_EQ(wal({"import", home + "/empty", "-from", path("lines")}).exit, 0);
+    EXPECT_EQ(wal({"import", home + "/copy", "-file", path("lines")}).exit, 0);
+    EXPECT_EQ(wal({"import", home + "/empty", "-file", path("lines")}).exit, 0);
 
     for (const char* name : {"/log", "/copy", "/empty"}) {
         expect_all_given(home + name);
@@ -207,7 +207,7 @@ TEST_F(WalPlaces, AnImportThroughALinkKilledAtAnyStepIsCompleteOrRepeatable) {
     ASSERT_EQ(wal_as({.standard_input = path("two")}, {"append", path("log")}).exit, 0);
     write(path("lines"), wal({"export", path("log")}).out);
     fs::create_directory_symlink(path("target"), path("link"));
-    const std::vector<std::string> words{"import", path("link"), "-from", path("lines")};
+    const std::vector<std::string> words{"import", path("link"), "-file", path("lines")};
     EXPECT_THAT(wal(words).err, HasSubstr("whose target does not exist"));
     int step = 0;
     for (int exit = sigkill_exit; exit == sigkill_exit;) {
@@ -266,7 +266,7 @@ TEST_F(WalSmallFilesystem, ARepairOnAFullOneChangesNothingAndSaysWhatItNeeds) {
 
 TEST_F(WalSmallFilesystem, ImportWorksOnTheMountPointOnceThereIsSpace) {
     write(path("lines"), wal({"export", log}).out);
-    const std::vector<std::string> words{"import", path("mounted"), "-from", path("lines")};
+    const std::vector<std::string> words{"import", path("mounted"), "-file", path("lines")};
     EXPECT_THAT(wal(words).err, HasSubstr("it holds log"));
     fs::remove_all(log);
     ASSERT_TRUE(filesystem->leave(0));
@@ -315,7 +315,7 @@ TEST_F(WalSmallFilesystem, AReadOnlyOneCanBeLookedAtAndNotChanged) {
          {std::vector<std::string>{"repair", log, "-drop-tail"},
           {"append", log},
           {"create", mounted + "/new"},
-          {"import", mounted + "/new", "-from", path("one")}}) {
+          {"import", mounted + "/new", "-file", path("one")}}) {
         const Finish refused = wal_as({.standard_input = path("one")}, words);
         EXPECT_EQ(refused.exit, 1) << words.front();
         EXPECT_THAT(refused.err, HasSubstr("EROFS); it is mounted read-only"));

@@ -41,14 +41,14 @@ TEST_F(WalTools, AnExportMakesTheSameLogAgain) {
     write(path("lines"), first.out);
     fs::copy(log, path("again.part"));
 
-    const Finish made = wal({"import", path("again"), "-from", path("lines")});
+    const Finish made = wal({"import", path("again"), "-file", path("lines")});
 
     ASSERT_EQ(made.exit, 0) << made.err;
     EXPECT_EQ(wal({"export", path("again.part")}).out, first.out) << "a log of the user's";
     EXPECT_EQ(wal({"export", path("again")}).out, first.out);
-    EXPECT_EQ(wal({"import", path("again"), "-from", path("lines")}).exit, 3) << "it is there";
+    EXPECT_EQ(wal({"import", path("again"), "-file", path("lines")}).exit, 3) << "it is there";
     write(path("cut"), first.out.substr(0, first.out.size() / 2));
-    const Finish cut = wal({"import", path("cut-log"), "-from", path("cut")});
+    const Finish cut = wal({"import", path("cut-log"), "-file", path("cut")});
     EXPECT_EQ(cut.exit, 7);
     EXPECT_FALSE(fs::exists(path("cut-log"))) << "whole or not at all";
     EXPECT_FALSE(fs::exists(path("cut-log.promtact-part")));

@@ -171,9 +171,9 @@ def release_campaigns(host: Words) -> list[Campaign]:
                    (*SCRIPTS, r"_bench\.cpp$"), qualifies=units)
           for name, minutes, what, units in scripts),
         Campaign("raft-mutants", 180, "mutation testing of Raft",
-                 (*score, "--limit", "10m"), build=built("dev", "raft_mutants")),
+                 (*score, "--timeout", "10m"), build=built("dev", "raft_mutants")),
         Campaign("raft-mutants-other-ways", 180, "mutation testing with the other strategies",
-                 (*score, "--limit", "1m", "--strategies", "random,pct,guided"),
+                 (*score, "--timeout", "1m", "--strategies", "random,pct,guided"),
                  build=built("dev", "raft_mutants")),
     ]
 

@@ -221,7 +221,7 @@ def wal_reader(verb: str) -> Callable[[Workspace, int], Words]:
 
 def wal_import(work: Workspace, scale: int) -> Words:
     work.run(*wal_reader("export")(work, scale), output="export")
-    return "wal", "import", "copy", "--from", "export"
+    return "wal", "import", "copy", "--file", "export"
 
 
 def filled_cluster(work: Workspace, scale: int) -> Words:

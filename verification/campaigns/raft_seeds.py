@@ -172,7 +172,7 @@ def main():
             share = 1 if store == "wal" else ON_WAL - 1  # of ON_WAL
             part = arguments.seeds * (19 if steps == SHORT else 1) // 20 // (2 * len(SHAPES)) + 1
             seconds = 2 * (arguments.time or 0) * share // (ON_WAL * len(parts))
-            amount = (["--time", f"{max(1, seconds)}s"] if arguments.time
+            amount = (["--duration", f"{max(1, seconds)}s"] if arguments.time
                       else ["--seeds", str(part * share // ON_WAL + 1)])
             add(totals, sweep(Path(folder), name, steps, strategy, store,
                               [*amount, "--from", arguments.first, "--jobs", str(arguments.jobs)]))

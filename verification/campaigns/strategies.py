@@ -51,7 +51,7 @@ class Cell:
 
 def command(strategy, mutant, scenario, start):
     words = [MUTANTS, "sweep", "-c", f"examples/scenarios/paxos-{scenario}.json",
-             "--protocol", mutant, "--strategy", strategy, "--json", "--time", "100h"]
+             "--protocol", mutant, "--strategy", strategy, "--json", "--duration", "100h"]
     if strategy == "exhaustive":
         return [*words, "--bounds", BOUNDS]
     return [*words, "--from", hex(start), "--jobs", "1", "--shrink-runs", "0",

@@ -239,7 +239,7 @@ TEST(TlaResults, EveryCheckPassedOnTheCurrentSpecification) {
     const std::vector<Check> checks = select_checks(files, "all").value();
     std::uint64_t distinct = 0;
     for (const Check& check : checks) {
-        SCOPED_TRACE("promtact verify --record results/tla --model " + check.name);
+        SCOPED_TRACE("promtact verify --out results/tla --model " + check.name);
         const std::string path = test_source_path("results/tla/" + check.name + ".json");
         const auto text = read_text_file(path, Bytes{1U << 20});
         ASSERT_TRUE(text) << path;

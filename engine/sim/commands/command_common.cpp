@@ -130,7 +130,7 @@ void add_protocol_flag(harness::FlagSet& flags, const Tool& tool, std::string& n
 }
 void add_step_seconds_flag(harness::FlagSet& flags, std::uint64_t& seconds) {
     flags.duration(
-        "step-timeout,step-seconds", seconds, std::chrono::seconds{1}, 0, 86'400,
+        "step-timeout", seconds, std::chrono::seconds{1}, 0, 86'400,
         "time limit per step; 0: none");
 }
 const Protocol* find_protocol(const Tool& tool, const std::string& name) {

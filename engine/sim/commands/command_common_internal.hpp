@@ -58,7 +58,7 @@ footer(const Tool& tool, const std::vector<std::string>& examples, std::string_v
 
 /// --protocol, where there is a choice.
 void add_protocol_flag(harness::FlagSet& flags, const Tool& tool, std::string& name);
-/// --step-seconds, after which a run whose step does not end is stuck.
+/// --step-timeout, after which a run whose step does not end is stuck.
 void add_step_seconds_flag(harness::FlagSet& flags, std::uint64_t& seconds);
 /// nullptr when this program does not know it.
 const Protocol* find_protocol(const Tool& tool, const std::string& name);

@@ -41,7 +41,7 @@ ProgramArguments::ProgramArguments(std::span<const std::string> arguments)
 void ProgramArguments::define(harness::FlagSet& set, bool one_run) {
     set.trailing_command(options_.argv);
     set.duration(
-        "event-timeout,event-seconds", options_.event_seconds, std::chrono::seconds{1}, 0, 86'400,
+        "event-timeout", options_.event_seconds, std::chrono::seconds{1}, 0, 86'400,
         "with -- COMMAND (docs/simulate/protocol.md): time limit per event; 0: none");
     set.flag(
         "fresh-processes", options_.fresh_processes,

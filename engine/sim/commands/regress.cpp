@@ -308,7 +308,7 @@ int run_regress(const Tool& tool, std::span<const std::string> arguments) {
         "path", flags.paths, 1, 65'536, "a saved case, or a folder to search for *.json");
     set.text("protocol=NAME", flags.protocol, "protocol to run instead of the one each case names");
     set.duration(
-        "timeout,case-seconds", flags.case_seconds, std::chrono::seconds{1}, 0, 86'400,
+        "timeout", flags.case_seconds, std::chrono::seconds{1}, 0, 86'400,
         "time limit per case; 0: none");
     set.flag("json", flags.json, "print JSON");
     set.footer(footer(tool, {"regress found", "regress found -- python3 node.py"}, verdict_exits));

@@ -101,7 +101,7 @@ int shrink_command(const Tool& tool, std::span<const std::string> arguments) {
     set.text("out=FILE", flags.out, "output file (default shrunk.json)");
     set.number("runs", flags.runs, 1, 10'000'000, "maximum number of candidate runs");
     set.duration(
-        "timeout,run-seconds", flags.run_seconds, std::chrono::seconds{1}, 0, 86'400,
+        "timeout", flags.run_seconds, std::chrono::seconds{1}, 0, 86'400,
         "time limit per run; 0: none");
     set.footer(footer(
         tool, {"shrink -c scenario.json --seed 0x4A2C --out small.json", "shrink case.json"},
@@ -113,7 +113,7 @@ int shrink_command(const Tool& tool, std::span<const std::string> arguments) {
     if (flags.paths.empty() && flags.config.empty())
         return refuse(tool, "give a recorded case, or -c FILE");
     const auto other =
-        set.given_besides({"out", "runs", "run-seconds", "event-seconds", "fresh-processes"});
+        set.given_besides({"out", "runs", "timeout", "event-timeout", "fresh-processes"});
     if (!flags.paths.empty() && other) {
         return set.suggest_correction(refuse(
             tool, fmt::format(

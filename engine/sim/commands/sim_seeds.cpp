@@ -69,7 +69,7 @@ int run_seeds(const Tool& tool, std::span<const std::string> arguments) {
     set.number("from", from, 0, ~std::uint64_t{0} - 1, "first seed");
     set.number("to", to, 0, ~std::uint64_t{0} - 1, "last seed");
     set.number("steps", steps, 1, steps_limit, "length of each run");
-    set.number("jobs,workers", workers, 1, 1024, "worker processes; default: one per core");
+    set.number("jobs", workers, 1, 1024, "worker processes; default: one per core");
     set.footer(
         footer(tool, {"seeds --from 1 --to 1000"}, "  0  pass\n  1  a seed failed\n  2  usage\n"));
     if (const auto exit = set.parse(arguments)) return *exit;

@@ -48,7 +48,7 @@ with_run(const Tool& tool, const SimulateFlags& flags, const Case& run, std::str
 std::string again(const Tool& tool, const SimulateFlags& flags, const Case& run) {
     std::string command = with_run(tool, flags, run, "simulate");
     if (flags.step_seconds != SimulateFlags{}.step_seconds)
-        command += fmt::format(" --step-seconds {}", flags.step_seconds);
+        command += fmt::format(" --step-timeout {}s", flags.step_seconds);
     return command + (flags.twin ? " --twin" : "") + tool.command_suffix;
 }
 
@@ -137,8 +137,7 @@ int run_simulate(const Tool& tool, std::span<const std::string> arguments) {
     set.text("c,config=FILE", flags.config, "the scenario file; see docs/reference/scenario.md");
     set.text("seed=SEED", flags.seed, "override the scenario's seed");
     add_protocol_flag(set, tool, flags.protocol);
-    set.text(
-        "out,record=FILE", flags.record, "save the run to this file for replay, shrink and diff");
+    set.text("out=FILE", flags.record, "save the run to this file for replay, shrink and diff");
     set.text("html=FILE", flags.html, "write an HTML trace viewer to this file");
     add_step_seconds_flag(set, flags.step_seconds);
     set.flag("twin", flags.twin, "run twice and compare events to detect nondeterminism");

@@ -46,8 +46,8 @@ namespace {
 int sweep_exhaustively(
     const Tool& tool, const harness::FlagSet& set, const SweepFlags& flags, SweepEnding& ending) {
     if (const auto other = set.given_besides(
-            {"config", "protocol", "strategy", "bounds", "time", "out", "corpus", "json", "junit",
-             "html"})) {
+            {"config", "protocol", "strategy", "bounds", "duration", "out", "corpus", "json",
+             "junit", "html"})) {
         return refuse(
             tool, fmt::format("{} has no meaning with --strategy {}", *other, exhaustive_name));
     }
@@ -125,7 +125,7 @@ std::string again(const Tool& tool, const SweepFlags& flags, std::uint64_t seed)
     if (flags.delay_max != StrategyOptions{}.delay_max)
         text += fmt::format(" --delay-max {}", flags.delay_max);
     if (flags.seed_seconds != SweepFlags{}.seed_seconds)
-        text += fmt::format(" --seed-seconds {}", flags.seed_seconds);
+        text += fmt::format(" --timeout {}s", flags.seed_seconds);
     return text + " --seeds 1 --jobs 1" + tool.command_suffix;
 }
 

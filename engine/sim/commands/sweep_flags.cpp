@@ -17,8 +17,7 @@ void define(harness::FlagSet& set, const Tool& tool, SweepFlags& flags) {
     set.text("seed,from=SEED", flags.from, "first seed");
     set.number(
         "runs,seeds", flags.seeds, 1, std::uint64_t{1} << 60, "number of seeds, over all shards");
-    set.text(
-        "duration,time=DURATION", flags.time, "run for this long instead of --runs, such as 60s");
+    set.text("duration=DURATION", flags.time, "run for this long instead of --runs, such as 60s");
     set.number("jobs", flags.jobs, 0, 1024, "worker processes; 0: one for each core");
     set.text(
         "shard=I/N", flags.shard,
@@ -56,7 +55,7 @@ void define(harness::FlagSet& set, const Tool& tool, SweepFlags& flags) {
     set.text(
         "shrink-time=DURATION", flags.shrink_time, "CPU time for shrinking a failure; 0: none");
     set.duration(
-        "timeout,seed-seconds", flags.seed_seconds, std::chrono::seconds{1}, 0, 86'400,
+        "timeout", flags.seed_seconds, std::chrono::seconds{1}, 0, 86'400,
         "time limit per seed, after which the run is stuck; 0: none");
     set.flag("keep-going", flags.keep_going, "continue after a failure");
     set.flag("verbose", flags.verbose, "also list the goals that the verdict does not depend on");
@@ -94,7 +93,7 @@ Result<SweepOptions> options_of(const SweepFlags& flags) {
     if (!flags.time.empty()) {
         PROMTACT_TRY_ASSIGN(options.time, parse_duration(flags.time));
         if (options.time.count() == 0)
-            return Error{Errc::invalid_argument, 0, "--duration or --time 0: nothing would be run"};
+            return Error{Errc::invalid_argument, 0, "--duration 0: nothing would be run"};
         options.seeds = 0;
     } else if (~options.first < options.seeds - 1) {
         return Error{
@@ -109,7 +108,7 @@ std::string together(const harness::FlagSet& set, const SweepFlags& flags) {
     if (!flags.bounds.empty()) return fmt::format("--bounds needs --strategy {}", exhaustive_name);
     if (flags.resume && flags.out.empty()) return "--resume needs --out";
     if (!flags.time.empty() && set.given("seeds"))
-        return "--runs and --duration (or --seeds and --time) exclude each other";
+        return "--runs (or --seeds) and --duration exclude each other";
     if (!flags.weights.empty() && flags.faults == 0)
         return "--weights needs --faults, the number of random faults per run";
     if (set.given("delay-max") && flags.strategy != "swarm" && flags.strategy != "guided")

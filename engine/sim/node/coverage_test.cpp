@@ -473,7 +473,7 @@ TEST_F(Coverage, ReportsCountEvaluations) {
 TEST_F(Coverage, ARecordedPassReplaysWithTodaysVerdict) {
     command(
         run_simulate, actors({}, holders_at_most(0)), three + late_restart,
-        {"--record", path("case.json")});
+        {"--out", path("case.json")});
     const Protocol never = actors({}, eventually(false));
     const Captured replayed = run_captured(run_replay, never, {path("case.json")});
     EXPECT_EQ(replayed.exit, 0);

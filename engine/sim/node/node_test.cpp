@@ -373,7 +373,8 @@ TEST_F(Regress, ANodeThatAnswersAfterTheEndOfTheCaseIsAFix) {
 TEST_F(Regress, ReportsCrashesExitsAndHangs) {
     const auto output = [this](void (*bug)(), const std::string& seconds) {
         const Protocol broken = cell([bug](auto&&...) { bug(); });
-        const Captured run = run_captured(run_regress, broken, {found_, "--case-seconds", seconds});
+        const Captured run =
+            run_captured(run_regress, broken, {found_, "--timeout", seconds + "s"});
         EXPECT_EQ(run.exit, 1);
         return run.output;
     };

@@ -235,8 +235,8 @@ TEST_F(Progress, FrequentUnknownsOfALeaderOrAFollowerPass) {
 TEST_F(Progress, TheReplayOfARunThatEndedInAStallDoesNotPass) {
     const Protocol protocol = servers(deaf_in(990, 9000));
     const std::string file = temporary_.path() / "case.json";
-    static_cast<void>(run_captured(
-        run_simulate, protocol, {"-c", saved(text_with(1, "", "")), "--record", file}));
+    static_cast<void>(
+        run_captured(run_simulate, protocol, {"-c", saved(text_with(1, "", "")), "--out", file}));
     const Captured replayed = run_captured(run_replay, protocol, {file});
     EXPECT_THAT(replayed.output, HasSubstr("the run ended in a stall"));
     EXPECT_THAT(replayed.output, HasSubstr("the same, event by event"));

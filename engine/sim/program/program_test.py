@@ -101,7 +101,7 @@ class Commands(Project):
                 def describe(self):
                     return {state}
                 """, "invariants=['same data']", steps=30)
-            for report in (self.simulate(1, "--record case.json"),
+            for report in (self.simulate(1, "--out case.json"),
                            self.sweep(1, "--shrink-runs 3", seeds=1),
                            self.shell(f"promtact replay case.json --story {NODE}")):
                 self.expect(report, '! step 9  deliver 1->2  ["beat",9]')
@@ -207,7 +207,7 @@ class Errors(Project):
         self.ring("pass", nodes=1)
         script = """read l; echo '{"name":"n"}'; read l; echo looping >&2; read l"""
         pathlib.Path("hang.sh").write_text(script)
-        output = self.shell("promtact sweep -c s.json --seeds 1 --twin-every 0 --event-seconds 3 "
+        output = self.shell("promtact sweep -c s.json --seeds 1 --twin-every 0 --event-timeout 3s "
                             "-- sh hang.sh", 1)
         self.expect(output, "verdict   stuck", "node 1 did not answer within 3 s",
                     '"event":"start"', "stderr: looping", "not shrunk", "--event-timeout 3s -- sh")
@@ -246,7 +246,7 @@ class Errors(Project):
             "sleep 999 </dev/null >/dev/null 2>&1 & echo $! $$ >>pids; python3 -S node.py")
         for ending in (None, signal.SIGKILL):
             self.ring("open('hangs', 'w'); time.sleep(999)" if ending else "pass")
-            command = "promtact sweep -c s.json --seeds 2 --jobs 2 --event-seconds 0 -- sh wrap.sh"
+            command = "promtact sweep -c s.json --seeds 2 --jobs 2 --event-timeout 0 -- sh wrap.sh"
             sweep = subprocess.Popen(command.split(), env=self.environment)
             if ending:
                 wait_until(lambda: os.path.exists("hangs"))

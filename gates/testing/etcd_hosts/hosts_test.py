@@ -163,7 +163,7 @@ class Neighbours(Shared):
 class SafeSizes(Shared):
     def make_gates(self, *flags):
         machine = self.machine
-        done = subprocess.run([machine.promtact, "gates", "run", "disk_at_work", "--dir",
+        done = subprocess.run([machine.promtact, "gates", "run", "disk_at_work", "--directory",
                                machine.data, "--out", "out", *flags], cwd=machine.scratch,
                               text=True, stdout=subprocess.PIPE,
                               env={"PROMTACT_MAKE_COMMAND": "make gates"})
@@ -366,7 +366,7 @@ class Volumes(Modelled):
         data = self.machine.data
         run("mount", "-o", "remount,ro", data)
         self.expect_defect("read-only")
-        done = subprocess.run([self.machine.promtact, "gates", "run", "direct_io", "--dir", data,
+        done = subprocess.run([self.machine.promtact, "gates", "run", "direct_io", "--directory", data,
                                "--out", data / "out"], cwd=data, text=True, capture_output=True,
                               env={"XDG_STATE_HOME": str(self.machine.scratch)})
         self.assertRegex(done.stdout, "(?s)Diagnosis: The volume is read-only.*FAIL +Creating")

@@ -51,8 +51,7 @@ int run_bench_service(std::span<const std::string> arguments) {
     flags.choice("peer", peer, {"none", "etcd"}, "system to compare with");
     flags.number("clients", options.clients, 1, 1000, "concurrent clients");
     flags.duration(
-        "duration,seconds", seconds, std::chrono::seconds{1}, 1, 600,
-        "time per workload and system");
+        "duration", seconds, std::chrono::seconds{1}, 1, 600, "time per workload and system");
     flags.number("value-bytes", options.value_bytes, 1, 8192, "size of a value");
     flags.number("keys", options.keys, 1, 100'000'000, "size of the large key space");
     flags.flag("basic", options.basic, "skip overload, the large key space and TLS");

@@ -49,9 +49,9 @@ exit codes:
 constexpr std::pair<std::string_view, std::string_view> cluster_actions[] = {
     {"up", "nodes tls restore program"},
     {"status", ""},
-    {"kill", "leader node all"},
-    {"pause", "leader node all"},
-    {"start", "node"},
+    {"kill", "leader id all"},
+    {"pause", "leader id all"},
+    {"start", "id"},
     {"add", ""},
     {"down", ""}};
 
@@ -76,14 +76,14 @@ struct ClusterCommand {
         if (known == std::end(cluster_actions))
             return usage_error("unknown action " + shown(action) + "; see promtact cluster -h");
         PROMTACT_TRY(only_flags(
-            flags, {"nodes", "tls", "restore", "program", "leader", "node", "all"}, known->second,
+            flags, {"nodes", "tls", "restore", "program", "leader", "id", "all"}, known->second,
             action));
         if (directory.empty()) return usage_error("--directory is required");
         PROMTACT_TRY_ASSIGN(launch.timeout, parse_timeout(timeout));
         if (action == "up") return up();
         PROMTACT_TRY_ASSIGN(LocalCluster local, LocalCluster::open(directory, launch));
         if (node != 0 && local.file().find(node) == nullptr)
-            return usage_error(fmt::format("--node: the cluster has no node {}", node));
+            return usage_error(fmt::format("--id: the cluster has no node {}", node));
         if (action == "status") return print_status(local.client_options(), json);
         if (action == "down") {
             const Ids running = local.running();
@@ -95,7 +95,7 @@ struct ClusterCommand {
             return done("added", {node});
         }
         if (action == "start") {
-            if (node == 0) return usage_error("start needs --node");
+            if (node == 0) return usage_error("start needs --id");
             PROMTACT_TRY(local.start(node));
             PROMTACT_TRY(local.await_listening(node));
             return done("started", {node});
@@ -195,14 +195,13 @@ int run_cluster(std::span<const std::string> arguments) {
     remote::ClusterCommand command;
     FlagSet& flags = command.flags;
     flags.positionals("ACTION", command.words, 1, 1, "up, status, kill, pause, start, add or down");
-    flags.text(
-        "directory,dir=DIR", command.directory, "directory for the cluster file, data and logs");
+    flags.text("directory=DIR", command.directory, "directory for the cluster file, data and logs");
     flags.number("nodes", command.layout.nodes, 1, wire::members_max, "up: size of a new cluster");
     flags.flag("tls", command.layout.tls, "up: generate certificates and use mutual TLS");
     flags.text("restore=FILE", command.restore, "up: create the cluster from this backup file");
     flags.text("program=FILE", command.program, "up: your own server; later actions use it too");
     flags.flag("leader", command.leader, "select the current leader");
-    flags.number("id,node", command.node, 0, wire::member_id_max, "select this node");
+    flags.number("id", command.node, 0, wire::member_id_max, "select this node");
     flags.flag("all", command.all, "select all running nodes");
     flags.text("timeout=DURATION", command.timeout, "time limit for each wait");
     flags.flag("json", command.json, "print JSON");

@@ -87,7 +87,7 @@ class Command(unittest.TestCase):
     def test_a_search_finds_shrinks_and_saves_the_bug(self) -> None:
         self.scenario("broken")
         result = json.loads(self.chaos(
-            "--faults 4 --kinds restart,pause --reruns 2 --json --junit chaos-search/j.xml "
+            "--faults 4 --weights restart,pause --reruns 2 --json --junit chaos-search/j.xml "
             "--html r.html", 1))
         failure = result["failure"]
         self.assertEqual((result["verdict"], failure["violation"]), ("fail", "lost writes"))
@@ -106,7 +106,7 @@ class Command(unittest.TestCase):
     def test_a_bug_of_an_orderly_stop_is_saved_as_an_action(self) -> None:
         self.scenario("shutdown")
         # Of parallel runs, which differ in their strategy, the first to end is reported.
-        flags = "--runs 1 --faults 1 --kinds stop --shrink-time 0s --reruns 0 --json"
+        flags = "--runs 1 --faults 1 --weights stop --shrink-time 0s --reruns 0 --json"
         failure = json.loads(self.chaos(flags, 1))["failure"]
         self.assertEqual((failure["faults"], failure["strategy"]), ([], "drawn"))
         saved = json.loads((self.root / failure["scenario"]).read_text())
@@ -156,7 +156,7 @@ class Command(unittest.TestCase):
 
     def test_a_correct_store_passes_and_the_summary_says_what_fired(self) -> None:
         self.scenario("correct")
-        text = self.chaos("--faults 1 --kinds restart --runs 4 --seed 8 --shard 1/2 "
+        text = self.chaos("--faults 1 --weights restart --runs 4 --seed 8 --shard 1/2 "
                           "--out o{shard} --junit j{shard}.xml --html r{shard}.html", 0)
         self.assertRegex(text, r"(?s)^verdict: pass\n.*\nresult: pass\n")
         self.assertIn("injected: 2 restart", (self.root / "r1.html").read_text())
@@ -164,12 +164,12 @@ class Command(unittest.TestCase):
             self.assertIn(part.lower(), text.lower())
         self.junit("j1.xml", 0, 0)
         self.assertEqual(list((self.root / "o1/runs").iterdir()), [])
-        self.assertIn("covered: 1 run (1 pass)", self.chaos("--time 1ns", 1))
+        self.assertIn("covered: 1 run (1 pass)", self.chaos("--duration 1ns", 1))
         self.assertIn("no fault fired", (self.root / "chaos-search/search.json").read_text())
 
     def test_a_search_aims_at_what_the_nodes_do(self) -> None:
         self.scenario("rotating", steps=60)
-        result = json.loads(self.chaos("--faults 3 --kinds pause --runs 12 --jobs 3 --json", 0))
+        result = json.loads(self.chaos("--faults 3 --weights pause --runs 12 --jobs 3 --json", 0))
         runs = result["runs"]
         self.assertEqual((result["jobs"], len(runs)), (3, 12))
         self.assertEqual({fault["type"] for run in runs for fault in run["schedule"]}, {"pause"})
@@ -179,7 +179,7 @@ class Command(unittest.TestCase):
 
     def test_junit_has_an_error_for_whatever_was_not_decided(self) -> None:
         self.scenario("correct", faults='[{"type": "isolate", "nodes": 1}]')
-        for flags in ("", "--faults 1 --kinds restart --runs 1"):
+        for flags in ("", "--faults 1 --weights restart --runs 1"):
             self.assertIn("never fired", self.chaos(flags + " --junit j.xml", 1))
             self.assertEqual(self.junit("j.xml", 0, 1)[0].get("type"), "vacuous")
         self.chaos("--junit j.xml", 2, "missing.json")
@@ -188,15 +188,15 @@ class Command(unittest.TestCase):
     def test_bad_flags_start_nothing(self) -> None:
         self.scenario("correct")
         for flags, cause in [
-            ("--faults 1 --kinds split", "at least 2 nodes"),
-            ("--kinds crash", "--kinds needs --faults"),
+            ("--faults 1 --weights split", "at least 2 nodes"),
+            ("--weights crash", "--weights needs --faults"),
             ("--reruns 3", "needs a search"),
             ("--keep-going", "needs a search"),
             ("--runs 2 --accept absent", "absent"),
             ("--runs 2 --accept db/s.json", "s.json:1: an entry starts"),
             ("--jobs 2", "needs a search"),
-            ("--runs 2 --time 1s", "exclude each other"),
-            ("--time 0", "--time"),
+            ("--runs 2 --duration 1s", "exclude each other"),
+            ("--duration 0", "--duration"),
             ("--runs 2 --shard 2/2", "--shard"),
             ("--runs 2 --shard 2/3", "no run for shard 2"),
             ("--no-checklist", "needs a search"),

@@ -35,7 +35,7 @@ Item sample_with(FaultDetail detail) {
     return {.fault = {.kind = FaultKind::pause}, .detail = std::move(detail)};
 }
 
-Error bad_kinds(const std::string& cause, const char* source = "--weights or --kinds: ") {
+Error bad_kinds(const std::string& cause, const char* source = "--weights: ") {
     return {Errc::invalid_argument, 0, source + cause};
 }
 

@@ -37,7 +37,7 @@ class Tracing(Case):
             "seed": 1, "nodes": 1, "tick": "10ms", "steps": 50,
             "cluster": {**node(script), "client": client,
                         "checks": [{"command": ["test", "!", "-e", "{data}/bad"]}]}}))
-        line = "chaos -c s.json --yes-really --jobs 1 --faults 1 --kinds pause --shrink-time 0s"
+        line = "chaos -c s.json --yes-really --jobs 1 --faults 1 --weights pause --shrink-time 0s"
         return self.finish(self.start(*f"{line} --reruns 0 {runs}".split()), code, *phrases)
 
     def test_transfers_are_whole_and_waits_end_under_either_tracer(self):

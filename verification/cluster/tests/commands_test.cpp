@@ -52,37 +52,40 @@ TEST_F(ServiceCommands, TheGuidesDemoRunsAndResumes) {
     EXPECT_THAT(
         sh(guide.substr(begin, end - begin)),
         ::testing::ContainsRegex("OK\nkilled node .\nhello\nstopped node"));
-    EXPECT_THAT(sh("promtact cluster status --dir demo", 4), HasSubstr("unreachable"));
-    EXPECT_THAT(sh("promtact cluster up --dir demo --nodes 5", 3), HasSubstr("3-node cluster"));
-    sh("promtact cluster up --dir demo");
+    EXPECT_THAT(sh("promtact cluster status --directory demo", 4), HasSubstr("unreachable"));
+    EXPECT_THAT(
+        sh("promtact cluster up --directory demo --nodes 5", 3), HasSubstr("3-node cluster"));
+    sh("promtact cluster up --directory demo");
     EXPECT_EQ(sh("promtact ctl -c demo/cluster.json get greeting"), "hello\n");
 
     sh("mkdir copy; cp demo/*.json demo/*.pid copy");
-    EXPECT_EQ(sh("promtact cluster down --dir copy"), "no node is running\n");
+    EXPECT_EQ(sh("promtact cluster down --directory copy"), "no node is running\n");
     // The original's nodes answer on the copy's ports, but the copy has not started.
-    EXPECT_THAT(sh("promtact cluster up --dir copy", 1), HasSubstr("in use"));
-    sh("promtact cluster pause --dir demo --node 1");
-    EXPECT_THAT(sh("promtact cluster down --dir demo --json"), HasSubstr("[1, 2, 3]"));
+    EXPECT_THAT(sh("promtact cluster up --directory copy", 1), HasSubstr("in use"));
+    sh("promtact cluster pause --directory demo --id 1");
+    EXPECT_THAT(sh("promtact cluster down --directory demo --json"), HasSubstr("[1, 2, 3]"));
 }
 
 TEST_F(ServiceCommands, AWipedMemberCanBeRemovedAndTheClusterResumed) {
-    sh("promtact cluster up -dir demo; promtact cluster down -dir demo; rm -r demo/node-3");
-    EXPECT_THAT(sh("promtact cluster up -dir demo", 1), HasSubstr("was wiped"));
+    sh("promtact cluster up -directory demo; promtact cluster down -directory demo; rm -r "
+       "demo/node-3");
+    EXPECT_THAT(sh("promtact cluster up -directory demo", 1), HasSubstr("was wiped"));
     sh("promtactctl -c demo/cluster.json -timeout 20s member remove 3");
-    sh("promtact cluster down -dir demo");
-    EXPECT_THAT(sh("promtact cluster up -dir demo"), HasSubstr("not a member"));
+    sh("promtact cluster down -directory demo");
+    EXPECT_THAT(sh("promtact cluster up -directory demo"), HasSubstr("not a member"));
 }
 
 TEST_F(ServiceCommands, ACorruptMemberDoesNotStopTheOthers) {
-    sh("promtact cluster up -dir demo; promtact cluster down -dir demo; rm "
+    sh("promtact cluster up -directory demo; promtact cluster down -directory demo; rm "
        "demo/node-3/wal/SUPER");
-    EXPECT_THAT(sh("promtact cluster up -dir demo", 1), HasSubstr("node 3 exited with code 7"));
+    EXPECT_THAT(
+        sh("promtact cluster up -directory demo", 1), HasSubstr("node 3 exited with code 7"));
     sh("promtactctl -c demo/cluster.json -timeout 20s member remove 3");
-    sh("promtact cluster down -dir demo; promtact cluster up -dir demo");
+    sh("promtact cluster down -directory demo; promtact cluster up -directory demo");
 }
 
 TEST_F(ServiceCommands, AShortTimeoutGetsPastASilentFirstNode) {
-    sh("promtact cluster up -dir demo; promtact cluster pause -dir demo -node 1");
+    sh("promtact cluster up -directory demo; promtact cluster pause -directory demo -id 1");
     EXPECT_TRUE(eventually([&] {
         return shell("promtactctl -c demo/cluster.json -timeout 1s put k v").exit_code == 0;
     }));
@@ -127,7 +130,7 @@ TEST_F(ServiceCommands, StatusFailsIfTwoMembersLead) {
 
 TEST_F(ServiceCommands, StatusShowsADivergedNodeThatTheRestoredLeaderDoesNotKnow) {
     sh(R"sh(
-        c() { promtact cluster "$@" -dir demo -timeout 60s; }
+        c() { promtact cluster "$@" -directory demo -timeout 60s; }
         put() { promtact ctl -c demo/cluster.json -timeout 60s put key $1; }
         c up -nodes 1; put early; c down; cp -a demo/node-1 copy
         c up; c add; put lost; c down
@@ -194,9 +197,9 @@ TEST_F(ServiceCommands, BadArgumentsAreNamedBeforeAnythingIsSent) {
         EXPECT_THAT(ctl(words, 2), HasSubstr(message));
     EXPECT_THAT(
         sh("echo '{\"nodes\": x}' > bad; promtactctl -c bad status", 2), HasSubstr("bad:1:"));
-    EXPECT_THAT(sh("promtact cluster up -dir .", 3), HasSubstr("not empty"));
+    EXPECT_THAT(sh("promtact cluster up -directory .", 3), HasSubstr("not empty"));
     EXPECT_THAT(sh("promtactd -config cluster/cluster.json -id 9", 1), HasSubstr("9"));
-    sh("promtact cluster down -dir missing", 2);
+    sh("promtact cluster down -directory missing", 2);
     sh("promtactctl -c cluster/cluster.json -timeout 50ms put k v", 4);
 }
 
@@ -239,8 +242,8 @@ TEST_F(ServiceCommands, BackupsAreVerifiedAndOverwriteNothing) {
     EXPECT_THAT(sh(online), HasSubstr("keys=1"));
     EXPECT_THAT(sh(online, 1), HasSubstr("exists"));
     sh("head -c -1 saved > short; promtact backup verify -file short", 1);
-    sh("promtact cluster up -dir copy -restore short", 7);
-    sh("test ! -e copy; promtact cluster up -dir copy -nodes 1 -tls -restore saved");
+    sh("promtact cluster up -directory copy -restore short", 7);
+    sh("test ! -e copy; promtact cluster up -directory copy -nodes 1 -tls -restore saved");
     EXPECT_EQ(sh("promtact ctl -c copy/cluster.json get key"), "online\n");
 
     ctl("put key offline");
@@ -260,7 +263,7 @@ TEST_F(ServiceCommands, TheBenchmarkMeasuresBothSystemsAndCleansUp) {
         GTEST_SKIP() << "this build has no benchmarks";
     if (!process::find_program("etcd")) GTEST_SKIP() << "etcd is not installed";
     const auto output =
-        shell("promtact bench service -peer etcd -seconds 1 -keys 200 -clients 1 -basic -json");
+        shell("promtact bench service -peer etcd -duration 1s -keys 200 -clients 1 -basic -json");
     EXPECT_THAT(output.out, HasSubstr("\"etcd_get_latency\"")) << output.err;
     EXPECT_THAT(output.out, HasSubstr("\"put_p50_ratio\""));
     EXPECT_THAT(output.out, HasSubstr(output.exit_code == 0 ? "\"pass\"" : "\"missed "));

@@ -38,10 +38,9 @@ class FlagSet {
     void number(
         std::string_view name, std::uint64_t& target, std::uint64_t min, std::uint64_t max,
         std::string_view help);
-    /// A time, stored as a whole number of `unit` in [min, max]. Of the two names
-    /// ("timeout,seconds") the first takes a duration such as 90s, and the second that number.
+    /// A time such as 90s, stored as a whole number of `unit` in [min, max].
     void duration(
-        std::string_view names, std::uint64_t& target, std::chrono::seconds unit, std::uint64_t min,
+        std::string_view name, std::uint64_t& target, std::chrono::seconds unit, std::uint64_t min,
         std::uint64_t max, std::string_view help);
     void flag(std::string_view name, bool& target, std::string_view help);
     void choice(

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// A case in a file, with what came of it: what --record and the shrinker write, and replay and diff
+// A case in a file, with what came of it: what --out and the shrinker write, and replay and diff
 // read.
 #pragma once
 
