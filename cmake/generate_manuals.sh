@@ -9,8 +9,7 @@ program=$1 out=$2 version=$3 doc=$4
 shift 4
 mkdir -p "$out"/{man1,completions}
 
-# `version -h` exits 2 for compatibility.
-help_of() { env -i "$program" "$@" -h </dev/null || [[ $* == version ]]; }
+help_of() { env -i "$program" "$@" -h </dev/null; }
 
 # verbs_of COMMAND_LINE: the words that may follow it, from the help on stdin.
 verbs_of() {

@@ -31,8 +31,6 @@ set(commands
 set(links
     promtactctl
     promtact-backup
-    promtact-seeds
-    promtact-sim
     promtactd
 )
 if(PROMTACT_KERNEL)
@@ -62,16 +60,12 @@ if(PROMTACT_KERNEL)
        commands/powercut.cpp
        commands/powercut_next.cpp
        commands/probe.cpp
-       commands/raw_bench.cpp
        commands/started.cpp
-       commands/uring_bench.cpp
        commands/wal_bench.cpp
   )
   list(APPEND links
        promtact-chaos
        promtact-probe
-       promtact-raw-bench
-       promtact-uring-bench
   )
 endif()
 
@@ -155,7 +149,7 @@ if(NOT PROMTACT_SANITIZE) # those runs build only the programs of the units that
     foreach(case IN ITEMS listed simulator node_program files model service)
       promtact_script_test(EachCommand.${case} QUICK LABELS unit script harness COMMAND ${each} ${case})
     endforeach()
-    foreach(case IN ITEMS host raw_device powercut chaos)
+    foreach(case IN ITEMS host powercut chaos)
       promtact_script_test(EachCommand.${case} QUICK KERNEL LABELS kernel harness COMMAND ${each} ${case})
     endforeach()
   endif()

@@ -66,8 +66,7 @@ std::vector<CommandGroup> command_groups() {
          {"new", "simulate", "sweep", "shrink", "replay", "diff", "regress", "compose", "powercut",
           "check"}},
         reference,
-        {"general commands", {"version", "licenses"}},
-        {"legacy commands", {"sim", "seeds", "raw-bench", "uring-bench"}}};
+        {"general commands", {"version", "licenses"}}};
 }
 
 /// Where the docs/ and examples/ that the help names are.
@@ -98,10 +97,6 @@ std::span<const Command> commands() {
              run_powercut},
             {"probe", "report this host's kernel features and privileges", "promtact-probe",
              run_probe},
-            {"raw-bench", "measure durable writes to a block device, destroying its content",
-             "promtact-raw-bench", run_raw_bench},
-            {"uring-bench", "measure durable writes to a file", "promtact-uring-bench",
-             run_uring_bench},
 #endif
             {"check",
              "check a client history for linearizability, lost writes or isolation anomalies", "",
@@ -129,12 +124,6 @@ std::span<const Command> commands() {
         rows.push_back(
             {"new", "create a project that simulates your own protocol", "",
              [tool](Words words) { return sim::run_new(tool, words); }});
-        rows.push_back(
-            {"sim", "run one seed of the built-in protocol", "promtact-sim",
-             [tool](Words words) { return sim::run_sim(tool, words); }});
-        rows.push_back(
-            {"seeds", "run a range of seeds of the built-in protocol", "promtact-seeds",
-             [tool](Words words) { return sim::run_seeds(tool, words); }});
         std::ranges::sort(rows, {}, &Command::name);
         return rows;
     }();

@@ -85,9 +85,7 @@ int run_help(std::span<const std::string> words, const Program& program) {
     if (command == nullptr) return refuse_unknown("help topic", words.front(), program);
     std::vector<std::string> asked(words.begin() + 1, words.end());
     asked.emplace_back("-h");
-    const int code = command->run(asked);
-    // The exit code of a command's own -h is part of its contract; asking for a topic succeeds.
-    return words.size() == 1 ? 0 : code;
+    return command->run(asked);
 }
 
 int dispatch(std::span<const std::string> argv, const Program& program) {

@@ -128,7 +128,7 @@ TEST(Umbrella, RefusesAnUnknownCommandAndSuggestsOne) {
 
 TEST(Umbrella, ATopicIsTheCommandsOwnHelp) {
     const Ran topic = run({"promtact", "help", "gates"});
-    EXPECT_EQ(topic.exit, 0);
+    EXPECT_EQ(topic.exit, 7);
     EXPECT_THAT(topic.seen, testing::ElementsAre("-h"));
 
     const Ran deeper = run({"promtact", "help", "gates", "run"});
@@ -140,13 +140,13 @@ TEST(Umbrella, ATopicIsTheCommandsOwnHelp) {
     EXPECT_THAT(unknown.err, HasSubstr("unknown help topic \"gatse\"; did you mean gates?"));
 }
 
-TEST(Umbrella, RefusesAVariableNobodyReads) {
-    ASSERT_EQ(setenv("PROMTACT_PHASE6_DEVICE", "/dev/x", 1), 0);
+TEST(Umbrella, RefusesAVariableWithAnInvalidValue) {
+    ASSERT_EQ(setenv("PROMTACT_KILL_AT", "soon", 1), 0);
     const Ran ran = run({"promtact", "gates"});
-    ASSERT_EQ(unsetenv("PROMTACT_PHASE6_DEVICE"), 0);
+    ASSERT_EQ(unsetenv("PROMTACT_KILL_AT"), 0);
 
     EXPECT_EQ(ran.exit, 2);
-    EXPECT_THAT(ran.err, HasSubstr("environment: PROMTACT_PHASE6_DEVICE is not read any more"));
+    EXPECT_THAT(ran.err, HasSubstr("environment: PROMTACT_KILL_AT: "));
     EXPECT_TRUE(ran.seen.empty());
     EXPECT_EQ(run({"promtact", "gates"}).exit, 7);
 }

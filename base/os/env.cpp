@@ -32,14 +32,10 @@ constexpr std::array known{
     EnvVariable{
         "PROMTACT_ALLOW_UNCONFINED", EnvStatus::read,
         "1: a simulated runtime may start although the kernel cannot confine it"},
-    EnvVariable{"PROMTACT_CLIENTS", EnvStatus::ignored, "`promtact chaos` starts its own cluster"},
     EnvVariable{
         "PROMTACT_CRASH_FIRST", EnvStatus::reserved, "first seed of the WAL crash campaign"},
     EnvVariable{"PROMTACT_CRASH_IMAGES", EnvStatus::reserved, "its images per workload"},
     EnvVariable{"PROMTACT_CRASH_WORKLOADS", EnvStatus::reserved, "its number of workloads"},
-    EnvVariable{
-        "PROMTACT_EQUIV_SEEDS", EnvStatus::ignored,
-        "use `promtact gates run engine_equivalence --class full`"},
     EnvVariable{
         "PROMTACT_ETCD_FILES", EnvStatus::reserved,
         "directory of data-driven files that raft_interaction_tests run, too"},
@@ -48,24 +44,13 @@ constexpr std::array known{
         "PROMTACT_KILL_AT", EnvStatus::read,
         "raise SIGKILL at the n-th kill point, to prove that nothing is left behind"},
     EnvVariable{"PROMTACT_KILL_PROGRESS", EnvStatus::reserved, "progress of the WAL kill campaign"},
-    EnvVariable{"PROMTACT_KILL_SIGNAL", EnvStatus::ignored, "cluster_failover chooses the signal"},
     EnvVariable{"PROMTACT_MAKE_COMMAND", EnvStatus::read, "set by `make gates` for its advice"},
-    EnvVariable{
-        "PROMTACT_PHASE6_DEVICE", EnvStatus::refused,
-        "use `promtact gates run durable_write_block --device`"},
-    EnvVariable{
-        "PROMTACT_PHASE6_OPERATIONS", EnvStatus::refused, "use `promtact raw-bench -operations`"},
     EnvVariable{"PROMTACT_PROBE", EnvStatus::read, "default of gates watch --probe"},
     EnvVariable{"PROMTACT_RAFT_SEED", EnvStatus::reserved, "one seed for the random Raft tests"},
     EnvVariable{"PROMTACT_RAFT_SEEDS", EnvStatus::reserved, "number of seeds for them"},
     EnvVariable{
         "PROMTACT_RESULTS", EnvStatus::read,
         "directories searched for gate results, separated by colons"},
-    EnvVariable{
-        "PROMTACT_RUST_ADAPTER", EnvStatus::refused,
-        "there is no Rust adapter: implement the C++ interfaces of promtact::engine"},
-    EnvVariable{
-        "PROMTACT_SEEDS", EnvStatus::ignored, "use PROMTACT_RAFT_SEEDS or `promtact seeds`"},
     EnvVariable{
         "PROMTACT_SKIP_CLOCK_CHECK", EnvStatus::read,
         "1: a node program may pass without the check for timeouts on the host's clock"},
@@ -124,7 +109,6 @@ std::string unknown_variable(std::string_view name) {
     std::size_t best = 4; // further away is no suggestion
     for (const EnvVariable& variable : known) {
         if (!variable.name.starts_with("PROMTACT_") || name.size() > 80) continue;
-        if (variable.status == EnvStatus::ignored) continue;
         const std::size_t edits = distance(name, variable.name);
         if (edits < best) {
             best = edits;
@@ -145,10 +129,6 @@ std::string problem_with(std::string_view entry) {
     const EnvVariable* variable = find(name);
     if (variable == nullptr)
         return name.starts_with("PROMTACT_") ? unknown_variable(name) : std::string{};
-    if (variable->status == EnvStatus::refused)
-        return std::string(name) + " is not read any more: " + std::string(variable->meaning);
-    if (variable->status == EnvStatus::ignored)
-        return std::string(name) + " has no effect: " + std::string(variable->meaning);
     if (name == "PROMTACT_KILL_AT") {
         const Result<std::uint64_t> number = parse_u64(value);
         if (!number) return "PROMTACT_KILL_AT: " + number.error().context;
@@ -186,8 +166,7 @@ std::vector<std::string> check_environment() {
 std::vector<std::string> environment_errors() {
     std::vector<std::string_view> entries = process_environment();
     std::erase_if(entries, [](std::string_view entry) {
-        const EnvVariable* variable = find(entry.substr(0, entry.find('=')));
-        return variable == nullptr || variable->status == EnvStatus::ignored;
+        return find(entry.substr(0, entry.find('='))) == nullptr;
     });
     return check_environment(entries);
 }

@@ -22,31 +22,6 @@ TEST(Env, ForeignAndKnownVariablesAreNoProblem) {
     EXPECT_TRUE(check({"PROMTACT_KILL_AT=3", "PROMTACT_RESULTS=/a:/b"}).empty());
 }
 
-TEST(Env, EveryRefusedVariableNamesItsSuccessor) {
-    EXPECT_EQ(
-        check({"PROMTACT_PHASE6_DEVICE=/dev/sdb"}),
-        std::vector<std::string>{"PROMTACT_PHASE6_DEVICE is not read any more: use `promtact gates "
-                                 "run durable_write_block --device`"});
-    for (const EnvVariable& variable : known_environment()) {
-        if (variable.status != EnvStatus::refused) continue;
-        const std::string entry = std::string(variable.name) + "=1";
-        ASSERT_EQ(check({entry}).size(), 1U) << variable.name;
-        EXPECT_NE(check({entry})[0].find(variable.meaning), std::string::npos);
-    }
-}
-
-TEST(Env, VariablesOfTheReferenceAreAllKnown) {
-    for (const std::string_view name :
-         {"PROMTACT_EQUIV_SEEDS", "PROMTACT_URING_INTEGRATION", "PROMTACT_CLIENTS",
-          "PROMTACT_KILL_SIGNAL", "PROMTACT_PHASE6_DEVICE", "PROMTACT_PHASE6_OPERATIONS",
-          "JEPSEN_TIME_LIMIT", "TLA_TOOLS_JAR", "PREFIX", "VERSION", "PROMTACT_RUST_ADAPTER"}) {
-        const auto known = known_environment();
-        EXPECT_TRUE(std::any_of(known.begin(), known.end(), [name](const EnvVariable& v) {
-            return v.name == name && !v.meaning.empty();
-        })) << name;
-    }
-}
-
 TEST(Env, UnknownNamesOfOursAreReportedWithTheNearest) {
     EXPECT_EQ(
         check({"PROMTACT_RESULT=/x"}),
@@ -59,9 +34,7 @@ TEST(Env, UnknownNamesOfOursAreReportedWithTheNearest) {
 }
 
 TEST(Env, AllProblemsAreReportedNotTheFirst) {
-    EXPECT_EQ(
-        check({"PROMTACT_X=1", "PROMTACT_PHASE6_OPERATIONS=1", "PROMTACT_KILL_AT=soon"}).size(),
-        3U);
+    EXPECT_EQ(check({"PROMTACT_X=1", "PROMTACT_Y=1", "PROMTACT_KILL_AT=soon"}).size(), 3U);
 }
 
 TEST(Env, ValuesAreReadOnlyUnderKnownNames) {
@@ -71,10 +44,10 @@ TEST(Env, ValuesAreReadOnlyUnderKnownNames) {
     EXPECT_EQ(environment_value("PROMTACT_RESULTS"), std::nullopt);
     EXPECT_DEATH(static_cast<void>(environment_value("PATH")), "assertion failed: variable");
     EXPECT_DEATH(
-        static_cast<void>(environment_value("PROMTACT_PHASE6_DEVICE")), "assertion failed");
+        static_cast<void>(environment_value("PROMTACT_URING_INTEGRATION")), "assertion failed");
 }
 
-TEST(Env, OnlyRefusedNamesAndInvalidValuesAreErrors) {
+TEST(Env, OnlyInvalidValuesAreErrors) {
     const std::size_t before = check_environment().size();
     ::setenv("PROMTACT_SERVICE_HOST", "192.0.2.1", 1);
     ::setenv("PROMTACT_EQUIV_SEEDS", "5", 1);

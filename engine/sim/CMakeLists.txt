@@ -60,7 +60,7 @@ endforeach()
 
 promtact_library(sim_main UNIT engine/sim SOURCES
   commands/command_common.cpp commands/exhaustive.cpp commands/new.cpp commands/replay.cpp commands/search_text.cpp
-  commands/shrink.cpp commands/sim_seeds.cpp commands/simpler_scenario.cpp commands/simulate.cpp
+  commands/shrink.cpp commands/simpler_scenario.cpp commands/simulate.cpp
   commands/small_case.cpp commands/smallest_failure.cpp commands/sweep.cpp commands/sweep_flags.cpp
   commands/sweep_text.cpp case_edits.cpp check_scenario.cpp clients.cpp event_log.cpp guide.cpp heap_shuffle.cpp
   operations.cpp processes.cpp recording.cpp report.cpp run.cpp search.cpp search_bounds.cpp search_file.cpp shrink.cpp

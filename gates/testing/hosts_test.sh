@@ -300,11 +300,7 @@ END
   Btrfs)
     disk btrfs rw
     expect 0 'flushes +reach loop' "${durable[@]}" direct_wal --directory disk
-    flushes() { awk '{ print $16 }' "/sys/class/block/$(basename "$(findmnt -no SOURCE disk)")/stat"; }
-    before=$(flushes)
-    expect 0 '^path=' promtact uring-bench --file disk/kept --operations 100 --keep
-    expect 0 '^$' test "$(flushes)" -ge $((before + 100))
-    expect 0 '^kept$' ls -A disk
+    expect 0 '^$' ls -A disk
     ;;
   WithoutDirectIo)
     disk ext4 data=journal

@@ -13,10 +13,8 @@
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/loop_device.hpp>
 
-#include "bench/block_run.hpp"
 #include "bench/fio.hpp"
 #include "bench/ladder.hpp"
-#include "bench/zero_file.hpp"
 #include "test_paths.hpp"
 
 namespace promtact::harness::bench {
@@ -64,35 +62,6 @@ class BenchOnLoop : public ::testing::Test {
     std::optional<LoopDevice> loop_;
 };
 
-TEST_F(BenchOnLoop, BlocksHoldTheirPayloadAndEachWasFlushed) {
-    auto facts = find_block_device(loop_->name());
-    ASSERT_TRUE(facts);
-    const auto watch = DiskWatch::below(*facts);
-    ASSERT_TRUE(watch);
-    const auto before = watch->read();
-    auto file = loop_->open(O_RDWR | O_DIRECT);
-    ASSERT_TRUE(file);
-
-    const auto result = run_blocks(
-        std::move(*file), {.operations = 20,
-                           .first_byte = 8192,
-                           .payload = [](std::uint64_t number, std::span<std::byte> block) {
-                               block[0] = static_cast<std::byte>(number + 1);
-                           }});
-
-    ASSERT_TRUE(result) << describe(result.error());
-    EXPECT_EQ(result->latency.count(), 20U);
-    const auto after = watch->read();
-    EXPECT_GE((*after - *before).flushes, 20U);
-    auto reader = loop_->open(O_RDONLY);
-    ASSERT_TRUE(reader);
-    for (std::uint64_t i = 0; i < 20; ++i) {
-        unsigned char byte = 0;
-        ASSERT_EQ(::pread(reader->get(), &byte, 1, static_cast<off_t>(8192 + i * 4096)), 1);
-        EXPECT_EQ(byte, i + 1);
-    }
-}
-
 TEST(BenchJob, FioRunsOnTheFileWithoutAName) {
     auto file = prepare_file(directory, Layout::overwritten, 200);
     if (!file) GTEST_SKIP() << "needs " << describe(file.error());
@@ -134,28 +103,6 @@ TEST(BenchJob, FioSaysWhatItDislikes) {
 
     ASSERT_FALSE(figures);
     EXPECT_TRUE(figures.error().code == Errc::io || figures.error().code == Errc::format);
-}
-
-TEST(BenchZeroFile, OnlyTakesWhatHoldsNothing) {
-    const fs::path path =
-        directory / ("promtact-zero-file-" + std::to_string(::getpid()) + ".test");
-    std::ofstream(path) << std::string(10'000, '\0');
-    const auto zeros = open_zero_file(path);
-    if (!zeros && zeros.error().code == Errc::unsupported) {
-        fs::remove(path);
-        GTEST_SKIP() << "needs " << describe(zeros.error());
-    }
-    EXPECT_TRUE(zeros);
-
-    std::ofstream(path, std::ios::app) << "x";
-    const auto data = open_zero_file(path);
-    ASSERT_FALSE(data);
-    EXPECT_EQ(data.error().code, Errc::refused);
-    fs::remove(path);
-
-    fs::create_symlink("/dev/null", path);
-    EXPECT_EQ(open_zero_file(path).error().code, Errc::refused);
-    fs::remove(path);
 }
 
 } // namespace

@@ -58,7 +58,6 @@ class ChaosLink {
   private:
     ChaosFaultFlags faults_{};
     bool loopback_ = false;
-    std::string bpf_object_{};
 };
 
 } // namespace promtact::harness

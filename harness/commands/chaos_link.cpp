@@ -53,8 +53,6 @@ ChaosLink::ChaosLink(FlagSet& flags) {
         flags, "tc-corrupt=PERCENT", "one link: percent of the peer's packets corrupted by TC");
     faults_.add(flags, "block-source=ADDRESS", "one link: source address dropped at XDP");
     faults_.add(flags, "block-destination=ADDRESS", "one link: destination dropped at XDP");
-    flags.text(
-        "bpf-object=FILE", bpf_object_, "one link: ignored, since the programs are built in");
 }
 
 Result<std::string> ChaosLink::scenario() const {
@@ -63,8 +61,6 @@ Result<std::string> ChaosLink::scenario() const {
 }
 
 Result<int> ChaosLink::run(std::uint64_t seed, const chaos::RunOptions& run) const {
-    if (!bpf_object_.empty())
-        print_lines(stderr, "--bpf-object is ignored: the programs are built in");
     return chaos::run_link(
         {.faults = faults_.given(),
          .loopback = loopback_,

@@ -22,7 +22,7 @@ constexpr std::string_view version_footer = R"(examples:
 
 exit codes:
   0  printed
-  2  bad flag; also -h, whose exit code scripts written for earlier releases rely on
+  2  bad flag
 )";
 
 std::string as_text(const BuildInfo& build) {
@@ -54,8 +54,7 @@ int run_version(std::span<const std::string> arguments) {
     flags.flag("short", only_version, "print the version number alone");
     flags.flag("json", json, "print one JSON object");
     flags.footer(version_footer);
-    // The one command whose -h exits 2: the exit codes of this command are contractual.
-    if (const auto exit = flags.parse(arguments)) return *exit == 0 ? 2 : *exit;
+    if (const auto exit = flags.parse(arguments)) return *exit;
     if (json && only_version) {
         std::fputs("promtact version: give --json or --short, not both\n", stderr);
         return 2;

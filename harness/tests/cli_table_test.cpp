@@ -199,16 +199,13 @@ TEST(CliTableControl, AFalseRowFails) {
     EXPECT_NONFATAL_FAILURE(check(table[3]), "unknown flag");
 }
 
-#ifdef PROMTACT_KERNEL
 TEST(CliTableControl, AFileLeftBehindFails) {
-    const auto parsed =
-        parse_cli_table("promtact uring-bench -path TMP/x -operations 1 -keep | 0 | * | -\n");
+    const auto parsed = parse_cli_table("promtact new TMP/x | 0 | * | -\n");
     ASSERT_TRUE(parsed.has_value());
     const CliRow row = parsed->front();
 
     EXPECT_NONFATAL_FAILURE(check(row), "something was left behind");
 }
-#endif
 
 TEST(CliTableFormat, HasAtLeastFortyRefusals) {
     const std::vector<CliRow> all = rows();

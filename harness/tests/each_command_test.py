@@ -47,8 +47,6 @@ def simulator():
               f"--seed {seed} --out {seed}.json", "pass")
     shell("promtact replay 1.json", "the same, event by event")
     shell("promtact diff 1.json 2.json", r"^event \d+:", 1)
-    shell("promtact sim --seed 1 --steps 200", "[0-9a-f]{16}")
-    shell("promtact seeds --from 1 --to 3 --steps 200", "3")
 
 
 def node_program():
@@ -95,18 +93,7 @@ def host():
     shell("promtact evidence run -id trial -title trial -qualifies base -out other -- true", "pass")
     shell("promtact gates run uring_probe --out hosts --directory .", "PASS +uring_probe")
     shell("promtact probe", "io_uring")
-    shell("promtact uring-bench -file bench -operations 20", "p99")
     shell("promtact bench storage -directory . -rounds 3 -duration 10ms", "p99")
-
-
-def raw_device():
-    needs(os.access("/dev/loop-control", os.W_OK) and os.geteuid() == 0, "root and loop devices")
-    device = shell("truncate -s 64M disk && losetup --find --show disk").strip()
-    try:
-        shell(f"promtact raw-bench -device {device} -confirm-destroy ERASE:{device} "
-              f"-expected-size {64 << 20} -operations 20", "p99")
-    finally:
-        shell(f"losetup --detach {device}")
 
 
 def powercut():

@@ -19,26 +19,24 @@ enum class EnvStatus : std::uint8_t {
     read,     // changes what a program does
     accepted, // harmless: what it asked for always happens
     reserved, // read by campaigns of the engine or scripts of verification/
-    refused,  // a name of the past; the meaning says what to use now
-    ignored,  // has no effect, and is warned about; the meaning says what to use
 };
 
 struct EnvVariable {
     std::string_view name{};
     EnvStatus status = EnvStatus::read;
-    std::string_view meaning{}; // for refused: the remedy
+    std::string_view meaning{};
 };
 
 /// Every variable the project knows, sorted by name.
 std::span<const EnvVariable> known_environment() noexcept;
 
-/// What is wrong with the environment, one sentence each: refused variables with their successor,
+/// What is wrong with the environment, one sentence each: invalid values,
 /// and PROMTACT_* names nobody knows, with the nearest known one. Empty: all is well.
 std::vector<std::string> check_environment();
 /// The same for a given environment ("NAME=value" each).
 std::vector<std::string> check_environment(std::span<const std::string_view> environment);
 
-/// The findings of check_environment() that must stop a program: refused variables and invalid
+/// The findings of check_environment() that must stop a program: invalid
 /// values. The others are warnings, because Kubernetes injects names such as PROMTACT_SERVICE_HOST.
 std::vector<std::string> environment_errors();
 

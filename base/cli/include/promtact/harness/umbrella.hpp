@@ -15,7 +15,7 @@ namespace promtact::harness {
 
 /// Commands that the help lists under one heading, in this order.
 struct CommandGroup {
-    std::string_view title{};              // "legacy commands"
+    std::string_view title{};              // "main commands"
     std::vector<std::string_view> names{}; // those that the program lacks are skipped
 };
 

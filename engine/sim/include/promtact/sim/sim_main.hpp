@@ -41,11 +41,6 @@ int run_diff(const Tool& tool, std::span<const std::string> arguments);
 /// Write the project of skeleton.hpp. Returns: 1 when it could not be written
 int run_new(const Tool& tool, std::span<const std::string> arguments);
 
-/// The reference system's `sim`, on the first protocol.
-int run_sim(const Tool& tool, std::span<const std::string> arguments);
-/// The reference system's `seeds`. Returns: 1 when a seed failed
-int run_seeds(const Tool& tool, std::span<const std::string> arguments);
-
 /// simulate, sweep, replay, shrink and diff as commands of a program, sorted by name.
 std::vector<harness::Command> commands(const Tool& tool);
 
