@@ -6,7 +6,7 @@ target_include_directories(promtact_base_pure SYSTEM INTERFACE "$<BUILD_INTERFAC
 promtact_library(base SOURCES os/atomic_file.cpp disk/block_device.cpp os/clock.cpp core/crc32c.cpp
   disk/directory_lock.cpp
   disk/destroy_guard.cpp disk/directory_owner.cpp disk/disk_watch.cpp os/env.cpp os/error_text.cpp disk/file_storage.cpp
-  core/histogram.cpp os/huge_pages.cpp json/json_object.cpp json/json_reader.cpp json/json_writer.cpp os/kill_point.cpp
+  core/histogram.cpp os/huge_pages.cpp os/interrupt_guard.cpp json/json_object.cpp json/json_reader.cpp json/json_writer.cpp os/kill_point.cpp
   disk/held_disks.cpp markup/metrics_text.cpp
   os/list_directory.cpp os/log.cpp disk/loop_device.cpp disk/mount_table.cpp os/progress.cpp os/read_file.cpp
   disk/scratch_file.cpp os/sha256.cpp disk/small_file.cpp disk/storage_directory.cpp os/sys.cpp os/terminal.cpp
@@ -52,7 +52,8 @@ promtact_test(base FILES core/assert_test.cpp os/atomic_file_test.cpp os/build_i
   DEPENDS promtact::base promtact::build_info)
 promtact_test(base_log_queue FILES os/log_queue_test.cpp DEPENDS promtact::base)
 promtact_test(base_markup FILES markup/markup_test.cpp markup/metrics_text_test.cpp DEPENDS promtact::base)
-promtact_test(base_process FILES process/process_test.cpp os/saved_failure_test.cpp DEPENDS promtact::base)
+promtact_test(base_process FILES process/process_test.cpp os/saved_failure_test.cpp
+  os/interrupt_guard_test.cpp DEPENDS promtact::base)
 promtact_test(base_storage FILES disk/block_device_test.cpp disk/destroy_guard_test.cpp disk/disk_watch_test.cpp
   disk/mount_table_test.cpp disk/directory_owner_test.cpp disk/scratch_file_test.cpp disk/storage_directory_test.cpp
   os/control_groups_test.cpp os/job_limits_test.cpp

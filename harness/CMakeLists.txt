@@ -41,7 +41,6 @@ if(PROMTACT_KERNEL)
        commands/chaos_link.cpp
        commands/chaos_progress.cpp
        commands/chaos_search.cpp
-       commands/chaos_signals.cpp
        commands/chaos_verbs.cpp
        commands/client/bench_service.cpp
        commands/compose.cpp
@@ -132,6 +131,8 @@ if(NOT PROMTACT_SANITIZE MATCHES "address|thread") # their shadow memory needs m
     COMMAND sh harness/tests/check_memory_test.sh $<TARGET_FILE:promtact> LABELS unit harness)
 endif()
 if(NOT PROMTACT_SANITIZE) # those runs build only the programs of the units that they test
+  promtact_script_test(Commands.CleanUpOnAStopSignal LABELS unit script harness
+    COMMAND python3 -B harness/tests/stop_signals_test.py $<TARGET_FILE:promtact>)
   promtact_script_test(Commands.ShareOneVocabulary LABELS unit script harness
     COMMAND python3 -B harness/tests/vocabulary_test.py $<TARGET_FILE:promtact> $<TARGET_FILE:paxos_mutants>)
   if(PROMTACT_KERNEL)

@@ -164,7 +164,7 @@ Result<void>
 conclude(Conclusion conclusion, int exit_code, const ReportFiles& files, std::FILE* summary) {
     PROMTACT_ASSERT(!conclusion.verdict.empty());
     if (conclusion.verdict == "pass" && exit_code != 0) {
-        const bool interrupted = exit_code == exit_interrupted;
+        const bool interrupted = exit_code == exit_interrupted();
         conclusion.verdict = interrupted ? "invalid" : "error";
         conclusion.reasons = {interrupted ? "interrupted" : "see the command's standard error"};
         conclusion.page.clear();

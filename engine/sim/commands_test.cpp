@@ -187,7 +187,7 @@ TEST_F(Simulate, AnInterruptedRunSaysHowFarItCame) {
         return std::make_unique<testing::Chatter>(scenario.nodes, testing::ChatterMistakes{});
     };
     parts.after_step = [](Parts<testing::Chatter>::Engine& engine, testing::Chatter&) {
-        const bool first = !harness::InterruptGuard::seen(); // a second one ends the process
+        const bool first = !InterruptGuard::seen(); // a second one ends the process
         if (engine.now() == Step(20) && first) static_cast<void>(std::raise(SIGINT));
     };
     const Tool tool{.program = "tool", .protocols = {protocol<testing::Chatter>("c", parts)}};

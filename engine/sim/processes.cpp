@@ -72,7 +72,8 @@ int wait_for_exit(int child) {
 
 bool end_with(int parent) {
     static_cast<void>(::prctl(PR_SET_PDEATHSIG, SIGKILL));
-    static_cast<void>(std::signal(SIGINT, SIG_IGN)); // an interrupt is the parent's to answer
+    for (const int signal : {SIGINT, SIGHUP}) // the terminal's signals are the parent's to answer
+        static_cast<void>(std::signal(signal, SIG_IGN));
     return ::getppid() == parent;
 }
 

@@ -389,7 +389,7 @@ void add_suspects(
     const bool damaged = outcome.property.empty() ? report.verdict == engine::Verdict::error
                                                   : !detail::is_about_progress(outcome.property);
     if (!damaged || !report.stop || timeline.failure_end <= last_events_shown ||
-        harness::InterruptGuard::seen() || !program::why_not_shrunk(outcome).empty())
+        InterruptGuard::seen() || !program::why_not_shrunk(outcome).empty())
         return;
     const unsigned seconds_left = ::alarm(0); // the caller's limit is for one step or run
     const auto child = apart(
@@ -397,7 +397,7 @@ void add_suspects(
             suspects::prepare_child();
             suspects::Search(protocol, run, timeline, cpu_time).run(tell);
         },
-        harness::InterruptGuard::seen);
+        InterruptGuard::seen);
     StepWatch::note();
     ::alarm(seconds_left);
     if (child) timeline.suspects = suspects::decoded(child->told);

@@ -130,7 +130,7 @@ class Sweep {
     void stop() {
         SweepControl& control = shared_.control();
         const bool seeds_remain = control.next + workers_.size() < total(); // each may take one
-        if (seeds_remain && !options_.checkpoint && harness::InterruptGuard::seen())
+        if (seeds_remain && !options_.checkpoint && InterruptGuard::seen())
             control.abandoned = true;
         control.stop = true;
     }

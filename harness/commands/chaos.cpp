@@ -30,7 +30,6 @@
 
 #include "chaos_progress.hpp"
 #include "chaos_search.hpp"
-#include "chaos_signals.hpp"
 #include "container_flags.hpp"
 
 namespace promtact::harness {
@@ -68,7 +67,7 @@ exit codes:
   3    output directory refused
   5    invalid or budget_exhausted
   77   unsupported or denied
-  130  interrupted
+  130  interrupted (128 + signal)
 )";
 
 constexpr Bytes scenario_bytes_max{4U << 20};
@@ -167,7 +166,7 @@ finish(const Job& job, const chaos::JunitCase& test, const std::filesystem::path
         .logs = test.logs};
     if (!job.reports.html.empty() && !shown.empty())
         conclusion.page = read_text_file(shown / "report.html", Bytes{1U << 30}).value_or("");
-    if (job.run.interrupted()) code = exit_interrupted;
+    if (job.run.interrupted()) code = exit_interrupted();
     PROMTACT_TRY(conclude(std::move(conclusion), code, job.reports, summary_stream(job)));
     return code;
 }
@@ -402,6 +401,11 @@ Result<void> check_other_files(const Job& job) {
     return chaos::check_readable(plan);
 }
 
+// The runner and the link report every interruption as SIGINT.
+int by_own_signal(int code) {
+    return code == 128 + SIGINT ? exit_interrupted() : code;
+}
+
 int call_sudo(Job job, const ChaosSearchFlags& search, std::span<const std::string> arguments) {
     if (job.program) {
         return misuse(
@@ -422,14 +426,14 @@ int call_sudo(Job job, const ChaosSearchFlags& search, std::span<const std::stri
         if (const auto others = check_other_files(job); !others)
             return conclude_error(job, others.error(), misuse(others.error()));
     }
-    const Result<int> code = chaos::run_under_sudo(arguments, ChaosSignals::received);
-    return code ? *code : report_error(code.error());
+    const Result<int> code = chaos::run_under_sudo(arguments, InterruptGuard::received);
+    return code ? by_own_signal(*code) : report_error(code.error());
 }
 
 void watch_signals(chaos::RunOptions& run) {
     const auto received = [invoker = run.invoker] {
         const int passed = invoker != nullptr ? invoker->signal() : 0;
-        const int own = ChaosSignals::received();
+        const int own = InterruptGuard::received();
         return passed == SIGKILL || own == 0 ? passed : own;
     };
     run.interrupted = [received] { return received() != 0; };
@@ -490,14 +494,15 @@ int run(std::span<const std::string> arguments, const chaos::Invoker* invoker) {
     if (!added) return report_error(added.error());
     if (!confirmed) return ask_to_confirm(job);
 
-    const ChaosSignals signals(invoker != nullptr);
-    if (!job.search && !job.run.command.empty()) ChaosSignals::ignore_suspension();
+    const InterruptGuard guard({.quit = true, .stay = invoker != nullptr});
+    // A test on our terminal would go on without its network if Ctrl-Z stopped us.
+    if (!job.search && !job.run.command.empty()) static_cast<void>(std::signal(SIGTSTP, SIG_IGN));
     if (sudo && ::geteuid() != 0) return call_sudo(job, search, arguments);
     watch_signals(job.run);
     if (!job.config.empty()) return run_job(std::move(job));
     const Result<int> code = link.run(*seed, job.run);
     const bool relay = flags.given("delay") || flags.given("rate");
-    return code ? *code : report_with_advice(code.error(), {.relay = relay});
+    return code ? by_own_signal(*code) : report_with_advice(code.error(), {.relay = relay});
 }
 
 int run_for_user(const std::string& socket_name, std::span<const std::string> arguments) {

@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <array>
 #include <chrono>
-#include <csignal>
 #include <cstdio>
 #include <set>
 #include <utility>
@@ -57,7 +56,7 @@ exit codes:
   2    bad usage or file
   5    invalid
   77   unsupported or denied
-  130  interrupted
+  130  interrupted (128 + signal)
 )";
 
 struct Setting {
@@ -225,25 +224,6 @@ class LiveStatus {
     std::set<std::string> logged_{};
 };
 
-// While it lives, a closed terminal interrupts the run too, except under nohup. The shell and the
-// kernel may each send the signal, so a second one must not end the clean-up.
-class HangupGuard {
-  public:
-    HangupGuard() {
-        if (before_ == SIG_IGN) static_cast<void>(std::signal(SIGHUP, SIG_IGN));
-    }
-    HangupGuard(const HangupGuard&) = delete;
-    HangupGuard& operator=(const HangupGuard&) = delete;
-    ~HangupGuard() { static_cast<void>(std::signal(SIGHUP, before_)); }
-
-  private:
-    static void interrupt(int /*signal*/) {
-        if (!InterruptGuard::seen()) static_cast<void>(std::raise(SIGTERM));
-    }
-
-    void (*before_)(int) = std::signal(SIGHUP, interrupt);
-};
-
 // How the report is printed.
 enum class Format : std::uint8_t { summary, text, json };
 
@@ -338,7 +318,8 @@ int finish(
         const bool brief = format == Format::summary;
         print_lines(stdout, (brief ? durability::to_summary(*report) : conclusion.output) + next);
     }
-    const int code = InterruptGuard::seen() ? exit_interrupted : chaos::exit_code(report->verdict);
+    const int code =
+        InterruptGuard::seen() ? exit_interrupted() : chaos::exit_code(report->verdict);
     const auto written = conclude(std::move(conclusion), code, reports, json ? nullptr : stdout);
     return written ? code : report_error({Errc::io, 0, describe(written.error())}, false);
 }
@@ -441,7 +422,6 @@ int run(std::span<const std::string> all) {
     const bool chosen = !saved.empty() || flags.given("fs") || !names_no_file_system(config);
     if (!chosen) durability::use_default_file_systems(*plan);
     const InterruptGuard guard;
-    const HangupGuard hangup;
     raise_descriptor_limit();
     const std::vector<UniqueFd> disks = hold_mounted_disks();
     const auto began = std::chrono::steady_clock::now();

@@ -31,7 +31,7 @@ exit codes:
   0  every search was complete and found no violation, and every mutant was rejected
   1  a violation, an incomplete search, a missed reachability goal or a surviving mutant
   2  bad flag, no jar or one too old, no java, a timeout, or TLC gave no result
-  130  interrupted
+  130  interrupted (128 + signal)
 )";
 
 struct VerifyRequest {
@@ -138,7 +138,7 @@ int run_verify(std::span<const std::string> arguments) {
     const Error& error = exit.error();
     const std::string text = error.sys_errno == 0 ? error.context : describe(error);
     std::fputs(("promtact verify: " + text + '\n').c_str(), stderr);
-    return error.code == Errc::cancelled ? exit_interrupted : 2;
+    return error.code == Errc::cancelled ? exit_interrupted() : 2;
 }
 
 } // namespace promtact::harness

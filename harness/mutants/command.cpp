@@ -26,8 +26,6 @@
 namespace promtact::raft_mutants {
 namespace {
 
-using harness::InterruptGuard;
-
 constexpr std::string_view scenarios_default = "examples/scenarios";
 constexpr std::string_view prefix = "raft-"; // of the files that count
 
@@ -73,7 +71,7 @@ void define(harness::FlagSet& set, Flags& flags) {
                "  1  too many survived, or unmodified Raft failed\n"
                "  2  usage or a bad file\n"
                "  77  unsupported: raft_mutants is not built\n"
-               "  130  interrupted; results so far are printed and saved\n");
+               "  130  interrupted (128 + signal); results so far are printed and saved\n");
 }
 
 /// What is wrong with the flags taken together: one of them would be ignored. Empty: nothing.
@@ -95,14 +93,14 @@ int refuse(const std::string& text) {
 int interrupted(const Flags& flags, const std::filesystem::path& out, std::size_t rows) {
     if (rows == 0) {
         fmt::print("interrupted before the first row was complete\n");
-        return harness::exit_interrupted;
+        return exit_interrupted();
     }
     std::string kept = "not saved; use --out FILE";
     if (!flags.again.empty()) kept = "not kept with --again";
     if (!out.empty()) kept = "kept in " + out.string();
     if (!out.empty() && flags.only.empty()) kept += ", from which the same command resumes";
     fmt::print("interrupted: the rows so far are complete, and {}\n", kept);
-    return harness::exit_interrupted;
+    return exit_interrupted();
 }
 
 /// scores: of what was looked for; percent of them are to be found.

@@ -25,5 +25,5 @@ says 2 "--out has no meaning with --again" "$1" score --again "$work/none" --out
 says 2 "$work/no/x" "$1" score R1 --out "$work/no/x"
 says 130 "interrupted before the first row\|not saved; use --out FILE" \
   timeout --foreground --preserve-status -s INT 1 "$1" score --jobs 1
-says 130 "interrupted before the first row\|kept in $work/x" \
+says 143 "interrupted before the first row\|kept in $work/x" \
   timeout --foreground --preserve-status -s TERM 1 "$1" score --jobs 1 --out "$work/x"

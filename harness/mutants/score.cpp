@@ -39,7 +39,7 @@ std::uint64_t made_small(
     const auto begin = std::chrono::steady_clock::now();
     sim::ShrinkOptions options{.runs_max = runs};
     options.give_up = [begin](unsigned percent) {
-        return harness::InterruptGuard::seen() ||
+        return InterruptGuard::seen() ||
                std::chrono::steady_clock::now() - begin > shrink_time * percent / 100;
     };
     return sim::shrink(protocol, run, options).after.weight();
@@ -51,7 +51,7 @@ Result<std::optional<std::uint64_t>> made_small_apart(const Arguments&... argume
     const auto work = [&](const sim::Tell& tell) {
         tell(std::to_string(made_small(arguments...)));
     };
-    PROMTACT_TRY_ASSIGN(const sim::Apart child, sim::apart(work, harness::InterruptGuard::seen));
+    PROMTACT_TRY_ASSIGN(const sim::Apart child, sim::apart(work, InterruptGuard::seen));
     const Result<std::uint64_t> weight = parse_u64(child.told);
     return weight ? std::optional(*weight) : std::nullopt;
 }
@@ -98,12 +98,12 @@ look_for(unsigned number, sim::StrategyKind strategy, const ScoreOptions& option
         .jobs = options.jobs,
         .twin_every = 0,
         .seed_seconds = seed_seconds};
-    sweeping.interrupted = harness::InterruptGuard::seen;
+    sweeping.interrupted = InterruptGuard::seen;
     for (std::uint64_t round = 0; round < rounds_max; ++round) {
         for (const Scenario& scenario : options.scenarios) {
             // Processor time of workers is known when they have ended: wall time bounds them.
             const auto left = options.limit - used();
-            if (left.count() <= 0 || harness::InterruptGuard::seen()) {
+            if (left.count() <= 0 || InterruptGuard::seen()) {
                 note_time();
                 return score;
             }

@@ -69,7 +69,7 @@ Result<void> hear_witnesses(unsigned number, const ScoreOptions& options, gates:
         .twin_every = 0,
         .seed_seconds = seed_seconds,
         .keep_going = true};
-    sweeping.interrupted = harness::InterruptGuard::seen;
+    sweeping.interrupted = InterruptGuard::seen;
     // The run that was found counts, however seldom there is another one.
     for (const Scenario& scenario : options.scenarios) {
         if (scenario.name != score.scenario) continue;
@@ -85,7 +85,7 @@ Result<void> hear_witnesses(unsigned number, const ScoreOptions& options, gates:
         for (const Scenario& scenario : options.scenarios) {
             const auto left = time_for_all - (spent() - begin);
             const bool enough = witnesses.runs() >= options.witnesses;
-            if (left.count() <= 0 || enough || harness::InterruptGuard::seen()) {
+            if (left.count() <= 0 || enough || InterruptGuard::seen()) {
                 witnesses.tell(score);
                 return {};
             }

@@ -19,8 +19,6 @@
 
 namespace promtact::sim {
 
-using harness::exit_interrupted;
-using harness::InterruptGuard;
 using harness::may_write;
 
 inline constexpr int exit_usage = 2;

@@ -113,7 +113,7 @@ int run_exhaustive(const Tool& tool, ExhaustiveFlags flags, harness::Conclusion&
     conclusion.output = text;
     std::fputs((flags.json ? write_search(*report) : text).c_str(), stdout);
     if (flags.json && has_path(*report)) std::fputs(("again:    " + again + "\n").c_str(), stderr);
-    return InterruptGuard::seen() ? exit_interrupted : exit_of(report->found.verdict);
+    return InterruptGuard::seen() ? exit_interrupted() : exit_of(report->found.verdict);
 }
 
 int replay_search(const Tool& tool, const std::string& path, const std::string& text, bool json) {

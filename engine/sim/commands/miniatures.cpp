@@ -124,7 +124,7 @@ bool Miniatures::survives(const Scenario& scenario) const {
             !is_other_error(outcome_of(run_case(protocol_, run))))
             tell("survived");
     };
-    const Result<Apart> child = apart(probe, harness::InterruptGuard::seen);
+    const Result<Apart> child = apart(probe, InterruptGuard::seen);
     return child && !child->told.empty();
 }
 

@@ -87,7 +87,7 @@ int shrink_given(const Tool& tool, const ShrinkFlags& flags) {
     const std::string replay = called(tool) + " replay " + shell_word(flags.out);
     std::fputs(commands_text(replay + tool.command_suffix).c_str(), stdout);
     std::fputs(shrink_command_text(tool, found, flags.out).c_str(), stdout);
-    return InterruptGuard::seen() ? exit_interrupted : 0;
+    return InterruptGuard::seen() ? exit_interrupted() : 0;
 }
 
 int shrink_command(const Tool& tool, std::span<const std::string> arguments) {
@@ -106,7 +106,7 @@ int shrink_command(const Tool& tool, std::span<const std::string> arguments) {
     set.footer(footer(
         tool, {"shrink -c scenario.json --seed 0x4A2C --out small.json", "shrink case.json"},
         "  0  the case was shrunk\n  1  the run does not fail\n  2  usage or a bad file\n"
-        "  130  interrupted; the smallest case so far is saved\n"));
+        "  130  interrupted (128 + signal); the smallest case so far is saved\n"));
     ProgramArguments nodes(arguments);
     nodes.define(set);
     if (const auto exit = set.parse(nodes.own())) return *exit;

@@ -89,7 +89,7 @@ int not_kept(const Tool& tool, const SimulateFlags& flags, const RunReport& repo
                       "to end it here",
                       file, report.end.step.value(), flags.config)));
     }
-    return exit_interrupted;
+    return exit_interrupted();
 }
 
 int simulate(const Tool& tool, SimulateFlags flags) {
@@ -148,7 +148,8 @@ int run_simulate(const Tool& tool, std::span<const std::string> arguments) {
         {"simulate -c examples/scenarios/leader-partition.json",
          "simulate -c scenario.json --seed 0x4A2C --twin",
          "simulate -c scenario.json -- python3 node.py"},
-        std::string(verdict_exits) + "  130  interrupted; the partial result is printed\n"));
+        std::string(verdict_exits) +
+            "  130  interrupted (128 + signal); the partial result is printed\n"));
     ProgramArguments nodes(arguments);
     nodes.define(set, true);
     if (const auto exit = set.parse(nodes.own())) return *exit;

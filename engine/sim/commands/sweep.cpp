@@ -437,7 +437,7 @@ int sweep_seeds(
         if (!kept) return refuse(tool, kept.error());
     }
     if (!saved) return refuse(tool, saved.error());
-    if (InterruptGuard::seen()) return exit_interrupted;
+    if (InterruptGuard::seen()) return exit_interrupted();
     if (launched && !flags.out.empty()) {
         const std::string note = "saved     " + flags.out + "; merge all shards for the verdict\n";
         if (!flags.json) std::fputs(note.c_str(), stdout);

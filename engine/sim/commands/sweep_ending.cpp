@@ -36,7 +36,7 @@ void SweepEnding::print(const SweepReport& report, const SweepFlags& flags) {
     conclusion.verdict = to_string(leading_verdict(report));
     conclusion.reasons = {leading_text(report)};
     conclusion.output = text_of(report, flags.verbose);
-    const bool cut_short = conclusion.verdict == "pass" && harness::InterruptGuard::seen();
+    const bool cut_short = conclusion.verdict == "pass" && InterruptGuard::seen();
     const std::string verdict = cut_short ? "invalid" : conclusion.verdict;
     const std::string text = flags.json ? write_sweep(report, verdict) : conclusion.output;
     std::fputs(text.c_str(), stdout);

@@ -73,7 +73,7 @@ void define(harness::FlagSet& set, const Tool& tool, SweepFlags& flags) {
          "sweep -c scenario.json --strategy exhaustive --bounds nodes=3,crashes=1"},
         std::string(verdict_exits) +
             "  77  unsupported: the protocol cannot be searched\n"
-            "  130  interrupted; the results so far are printed and saved\n"));
+            "  130  interrupted (128 + signal); the results so far are printed and saved\n"));
 }
 
 Result<SweepOptions> options_of(const SweepFlags& flags) {

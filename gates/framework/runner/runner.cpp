@@ -1,14 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <algorithm>
-#include <atomic>
-#include <csignal>
 #include <optional>
 #include <set>
 
 #include <promtact/base/clock.hpp>
 #include <promtact/base/durations.hpp>
 #include <promtact/base/error_text.hpp>
+#include <promtact/base/interrupt_guard.hpp>
 #include <promtact/base/numbers.hpp>
 #include <promtact/gates/campaign.hpp>
 #include <promtact/gates/campaign_files.hpp>
@@ -31,35 +30,6 @@ namespace promtact::gates {
 namespace {
 
 namespace fs = std::filesystem;
-
-// Written by the handler, read by the one thread that runs gates.
-std::atomic<int> caught_signal = 0;
-
-// Catches the signals of an operator who wants to stop, for the time of a run.
-class ScopedSignals {
-  public:
-    ScopedSignals() {
-        caught_signal = 0;
-        struct sigaction action {};
-        action.sa_handler = [](int signal) { caught_signal = signal; };
-        for (std::size_t i = 0; i < signals.size(); ++i) {
-            static_cast<void>(::sigaction(signals[i], &action, &before_[i]));
-            // What nohup(1) and background jobs ignore stays ignored.
-            if (before_[i].sa_handler == SIG_IGN)
-                static_cast<void>(::sigaction(signals[i], &before_[i], nullptr));
-        }
-    }
-    ScopedSignals(const ScopedSignals&) = delete;
-    ScopedSignals& operator=(const ScopedSignals&) = delete;
-    ~ScopedSignals() {
-        for (std::size_t i = 0; i < signals.size(); ++i)
-            static_cast<void>(::sigaction(signals[i], &before_[i], nullptr));
-    }
-
-  private:
-    static constexpr std::array<int, 3> signals{SIGINT, SIGTERM, SIGHUP};
-    std::array<struct sigaction, 3> before_{};
-};
 
 // A directory of our own inside the one the operator named, or one inside the campaign.
 struct WorkPlace {
@@ -211,9 +181,10 @@ class Run {
             writer_.disown();
             if (place_.temporary.has_value()) place_.temporary->disown();
         };
-        run.stop = [] { return caught_signal != 0; };
+        run.stop = InterruptGuard::seen;
         Result<GateOutcome> outcome = run_isolated(run);
-        if (outcome && caught_signal != 0) return Error{Errc::cancelled, 0, "stopped by a signal"};
+        if (outcome && InterruptGuard::seen())
+            return Error{Errc::cancelled, 0, "stopped by a signal"};
         if (!outcome) return outcome;
         settle(*outcome);
         forget_place(outcome->report);
@@ -305,7 +276,7 @@ class Run {
     void look_at(const GateInfo& info, const fs::path& directory) {
         observer_.step(info, "control", "see whether the disk is in use", done_, total_);
         disk_users::User user =
-            disk_users::find_user(nearest_existing(directory), [] { return caught_signal != 0; });
+            disk_users::find_user(nearest_existing(directory), InterruptGuard::seen);
         if (user.reason.empty()) return;
         options_.disk_user = std::move(user.reason);
         options_.disk_rests = user.rests;
@@ -463,7 +434,7 @@ Result<RunOutcome> run_gates(const RunnerConfig& config, RunnerObserver& observe
     PROMTACT_TRY_ASSIGN(
         const std::vector<const GateEntry*> plan,
         plan_gates(config.catalog, config.selected, config.gate_class));
-    const ScopedSignals signals;
+    const InterruptGuard guard;
     const std::int64_t started = unix_seconds_now();
     const fs::path& target = config.options.directory;
     HostFacts facts = collect_host_facts(config.host, target.empty() ? config.hosts : target);
@@ -498,8 +469,8 @@ Result<RunOutcome> run_gates(const RunnerConfig& config, RunnerObserver& observe
     for (const GateEntry* entry : plan) {
         if (has_result(outcome, entry->info->id)) continue;
         Result<GateRecord> record = run.gate(*entry);
-        if (!record && caught_signal != 0) {
-            outcome.stopped_by = caught_signal;
+        if (!record && InterruptGuard::seen()) {
+            outcome.stopped_by = InterruptGuard::received();
             return outcome;
         }
         if (!record) return std::move(record).error();

@@ -75,7 +75,7 @@ int run_bench_service(std::span<const std::string> arguments) {
     if (!comparison) {
         return bench_fail(
             name, describe(comparison.error()),
-            InterruptGuard::seen() ? exit_interrupted : bench_exit_of(comparison.error()));
+            InterruptGuard::seen() ? exit_interrupted() : bench_exit_of(comparison.error()));
     }
     std::vector<gates::GateRecord> records{bench::service_record(*comparison, options)};
     records[0].run = started.finish("bench", arguments, common.seed_value);

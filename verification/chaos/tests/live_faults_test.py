@@ -231,7 +231,7 @@ class Link(Live):
                 """))
             self.assertIn("testing\n", run.stdout)
             run.send_signal(number)
-            self.finish(run, 130, "torn down", "trapped" if trap else "KeyboardInterrupt")
+            self.finish(run, 128 + number, "torn down", "trapped" if trap else "KeyboardInterrupt")
 
     def test_a_refused_change_changes_nothing(self):
         self.link("--loopback --xdp-drop 100", """

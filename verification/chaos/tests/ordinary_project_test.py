@@ -215,7 +215,7 @@ class Sudo(Host):
         script = ("trap 'touch torn-down; exit' TERM; setsid sleep 600 & echo >started; "
                   "while :; do sleep .02; done")
         for flags in "--loopback", "-c s.json":
-            for number, code in (signal.SIGTERM, 130), (signal.SIGKILL, -9):
+            for number, code in (signal.SIGTERM, 143), (signal.SIGKILL, -9):
                 before = processes()
                 run = self.sudo(flags, "sh", "-c", script)
                 while not (self.project / "started").exists() and run.poll() is None:

@@ -487,7 +487,7 @@ os.system("{SAVE}")""")
         def daemons():
             return "S" in subprocess.getoutput("grep -hs '(sleep) S' /proc/[0-9]*/stat")
 
-        for number, code in ((signal.SIGINT, 130), (signal.SIGHUP, 130), (signal.SIGKILL, -9)):
+        for number, code in ((signal.SIGINT, 130), (signal.SIGHUP, 129), (signal.SIGKILL, -9)):
             process = self.launch("--timeout", "10m", "--", "sh", "-c",
                                   "setsid -f sleep 600; exec tail -f /dev/null")
             self.wait_for(daemons)
@@ -495,7 +495,7 @@ os.system("{SAVE}")""")
             process.communicate()
             self.assertEqual(process.returncode, code)
             self.wait_for(lambda: not daemons())
-            self.assertEqual(len(os.listdir(self.home / "tmp")), code != 130)
+            self.assertEqual(len(os.listdir(self.home / "tmp")), code < 0)
         self.expect(0, *ONCE, "--", "sh", "-c", "setsid -f sleep 600; " + SAVE)
         self.assertFalse(daemons())
 

@@ -5,12 +5,12 @@
 // interrupt does not take them away.
 #pragma once
 
-#include <csignal>
 #include <filesystem>
 #include <span>
 #include <string_view>
 #include <vector>
 
+#include <promtact/base/interrupt_guard.hpp>
 #include <promtact/base/result.hpp>
 
 namespace promtact::harness {
@@ -28,23 +28,5 @@ struct OutputFile {
 /// Errors: of the first that cannot, naming the path
 Result<void>
 may_write(const std::vector<OutputFile>& files, std::span<const std::filesystem::path> read = {});
-
-/// While it lives, the first SIGINT or SIGTERM asks for an end with what there is; the second ends
-/// the process. A reader of the output that goes away ends nothing.
-class InterruptGuard {
-  public:
-    InterruptGuard();
-    ~InterruptGuard();
-    InterruptGuard(const InterruptGuard&) = delete;
-    InterruptGuard& operator=(const InterruptGuard&) = delete;
-    /// Since the process began.
-    [[nodiscard]] static bool seen() noexcept;
-
-  private:
-    void (*before_)(int);
-    void (*before_term_)(int);
-    void (*before_pipe_)(int);
-};
-inline constexpr int exit_interrupted = 128 + SIGINT;
 
 } // namespace promtact::harness
