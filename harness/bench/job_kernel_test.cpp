@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include <fstream>
 
 #include <fcntl.h>
 #include <sys/stat.h>
@@ -11,7 +10,6 @@
 #include <promtact/base/block_device.hpp>
 #include <promtact/base/disk_watch.hpp>
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/loop_device.hpp>
 
 #include "bench/fio.hpp"
 #include "bench/ladder.hpp"
@@ -47,20 +45,6 @@ TEST(BenchJob, EveryRungOfTheLadderRuns) {
         }
     }
 }
-
-class BenchOnLoop : public ::testing::Test {
-  protected:
-    void SetUp() override {
-        auto made = LoopDevice::create({.directory = directory, .size_bytes = 4 << 20});
-        if (!made) GTEST_SKIP() << "needs a loop device: " << made.error().context;
-        loop_.emplace(std::move(*made));
-    }
-    void TearDown() override {
-        if (!loop_) return;
-        EXPECT_TRUE(loop_->remove());
-    }
-    std::optional<LoopDevice> loop_;
-};
 
 TEST(BenchJob, FioRunsOnTheFileWithoutAName) {
     auto file = prepare_file(directory, Layout::overwritten, 200);
