@@ -6,7 +6,8 @@ target_include_directories(promtact_base_pure SYSTEM INTERFACE "$<BUILD_INTERFAC
 promtact_library(base SOURCES os/atomic_file.cpp disk/block_device.cpp os/clock.cpp core/crc32c.cpp
   disk/directory_lock.cpp
   disk/destroy_guard.cpp disk/directory_owner.cpp disk/disk_watch.cpp os/env.cpp os/error_text.cpp disk/file_storage.cpp
-  core/histogram.cpp os/huge_pages.cpp os/interrupt_guard.cpp json/json_object.cpp json/json_reader.cpp json/json_writer.cpp os/kill_point.cpp
+  core/histogram.cpp os/huge_pages.cpp
+  os/interrupt_guard.cpp json/json_object.cpp json/json_reader.cpp json/json_writer.cpp os/kill_point.cpp
   disk/held_disks.cpp markup/metrics_text.cpp
   os/list_directory.cpp os/log.cpp disk/loop_device.cpp disk/mount_table.cpp os/progress.cpp os/read_file.cpp
   disk/scratch_file.cpp os/sha256.cpp disk/small_file.cpp disk/storage_directory.cpp os/sys.cpp os/terminal.cpp

@@ -57,6 +57,18 @@ struct Line : SplitWords {
     bool flags_ended = false;
     bool help = false;
     std::vector<Assignment> assignments{};
+
+    bool stopped() const { return help || problem; }
+    void refuse(std::string_view kind, std::string_view word, std::string_view why) {
+        if (!stopped()) problem = fmt::format("{} {} {}", kind, shown(word), why);
+    }
+    /// A command may hold line breaks and tabs, and no other word may.
+    void require_fit(std::string_view kind, const std::string& word, bool command) {
+        std::string plain = word;
+        const auto is_layout = [=](char c) { return command && (c == '\n' || c == '\t'); };
+        std::ranges::replace_if(plain, is_layout, ' ');
+        if (const std::string_view why = unfit(plain); !why.empty()) refuse(kind, word, why);
+    }
 };
 
 struct Positionals {
@@ -87,18 +99,6 @@ std::string name_in(const std::string& word) {
 
 bool is_help(const std::string& word) {
     return name_in(word) == "h" || name_in(word) == "help";
-}
-
-[[noreturn]] void refuse(std::string_view kind, std::string_view word, std::string_view why) {
-    throw CLI::ValidationError(fmt::format("{} {} {}", kind, shown(word), why));
-}
-
-/// A command may hold line breaks and tabs, and no other word may.
-void require_fit(std::string_view kind, const std::string& word, bool command) {
-    std::string plain = word;
-    std::ranges::replace_if(
-        plain, [=](char c) { return command && (c == '\n' || c == '\t'); }, ' ');
-    if (const std::string_view why = unfit(plain); !why.empty()) refuse(kind, word, why);
 }
 
 /// Breaks a sentence at blanks so that no line passes help_width; later lines are indented.
@@ -222,13 +222,13 @@ struct FlagSet::State {
 
     /// Checks the words that CLI11 has passed over, up to the next flag that it knows.
     void take_other_words() {
-        for (; line.next < line.words.size(); ++line.next) {
+        for (; !line.stopped() && line.next < line.words.size(); ++line.next) {
             const std::string& word = line.words[line.next];
             if (line.flags_ended || !is_flag_word(word)) {
-                require_fit("word", word, positionals && positionals->name == "COMMAND");
+                line.require_fit("word", word, positionals && positionals->name == "COMMAND");
                 if (word.empty())
-                    refuse("word", word, "is an empty word; remove it or give a value");
-                line.positionals.push_back(line.next);
+                    line.refuse("word", word, "is an empty word; remove it or give a value");
+                if (!line.stopped()) line.positionals.push_back(line.next);
             } else if (word == "--") {
                 line.flags_ended = true;
             } else if (find(name_in(word)) == nullptr) {
@@ -239,38 +239,39 @@ struct FlagSet::State {
         }
     }
 
-    [[noreturn]] void stop_at_unknown(const std::string& word) const {
-        require_fit("flag", word, false);
+    void stop_at_unknown(const std::string& word) {
+        line.require_fit("flag", word, false);
         const std::string name = name_in(word);
         if (name.empty() || name.front() == '-')
-            refuse("flag", spelling(word), "is not a flag: write -name or --name");
-        if (is_help(word) && word == spelling(word)) throw CLI::CallForHelp();
+            line.refuse("flag", spelling(word), "is not a flag: write -name or --name");
+        line.help = is_help(word) && word == spelling(word);
+        if (line.stopped()) return;
         std::vector<std::string> names;
         for (const Flag& flag : flags)
             std::ranges::copy(flag.option->get_lnames(), std::back_inserter(names));
         const auto meant = nearest(name, std::vector<std::string_view>(names.begin(), names.end()));
-        throw CLI::ValidationError(
-            "unknown flag " + shown(spelling(word)) +
-            (meant ? "; did you mean " + dashed(*meant) + "?" : ""));
+        line.problem = "unknown flag " + shown(spelling(word));
+        if (meant) *line.problem += "; did you mean " + dashed(*meant) + "?";
     }
 
     /// Checks and keeps the flag and the value that CLI11 has just read.
     void take_flag(const Flag& flag) {
         take_other_words();
+        if (line.stopped()) return;
         const std::string& word = line.words[line.next];
         const std::string spelled = spelling(word);
         const bool is_command = flag.option->get_option_text() == "COMMAND";
-        require_fit("flag", word, is_command);
+        line.require_fit("flag", word, is_command);
         if (!flag.repeatable && std::ranges::count(line.assignments, &flag, &Assignment::flag) > 0)
-            refuse("flag", spelled, "is given twice; keep one");
+            line.refuse("flag", spelled, "is given twice; keep one");
         const std::size_t end = line.words.size() - line.unread.size();
         std::string value = word == spelled ? "true" : word.substr(spelled.size() + 1);
         if (word == spelled && !flag.boolean()) {
-            if (end == line.next + 1) refuse("flag", spelled, "needs a value");
+            if (end == line.next + 1) line.refuse("flag", spelled, "needs a value");
             value = line.words[end - 1];
-            require_fit(is_flag_word(value) ? "flag" : "word", value, is_command);
+            line.require_fit(is_flag_word(value) ? "flag" : "word", value, is_command);
             if (value == "--" || is_help(value) || find(name_in(value)) != nullptr) {
-                refuse(
+                line.refuse(
                     "flag", spelled,
                     fmt::format(
                         "needs a value, but the flag {} follows; write {}={} if that is its value",
@@ -278,7 +279,7 @@ struct FlagSet::State {
             }
         }
         if (value.empty())
-            refuse("flag", spelled, "has an empty value; leave the flag out for its default");
+            line.refuse("flag", spelled, "has an empty value; leave the flag out for its default");
         line.assignments.push_back({&flag, spelled, std::move(value)});
         line.next = end;
     }
@@ -292,17 +293,13 @@ struct FlagSet::State {
         }
         std::ranges::reverse(line.unread);
         try {
-            try {
-                app.parse(line.unread);
-            } catch (const CLI::ArgumentMismatch&) { // the line ends where a value belongs
-                take_flag(*find(name_in(words.back())));
-            }
-            take_other_words();
-        } catch (const CLI::CallForHelp&) {
-            line.help = true;
+            app.parse(line.unread);
+        } catch (const CLI::ArgumentMismatch&) { // the line ends where a value belongs
+            take_flag(*find(name_in(words.back())));
         } catch (const CLI::Error& error) {
-            line.problem = error.what();
+            if (!line.stopped()) line.problem = error.what();
         }
+        take_other_words();
         return std::move(line);
     }
 

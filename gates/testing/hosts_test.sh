@@ -160,7 +160,8 @@ END
     ;;
   DroppedFlushes)
     disk ext4 nobarrier
-    expect 0 '^1$' grep -c 'mounted with nobarrier' <(promtact gates run durable_write_file --duration 200ms --directory disk)
+    expect 0 '^1$' grep -c 'mounted with nobarrier' \
+      <(promtact gates run durable_write_file --duration 200ms --directory disk)
     expect 1 'NOT suitable: ext4 is mounted with nobarrier' "${durable[@]}" --directory disk
     expect 1 'not run +[A-Za-z, ]*Latency over time.*host is NOT qualified: ext4 is mounted with nobarrier' \
       "${durable[@]}" direct_wal --directory disk
@@ -420,7 +421,9 @@ END
     imitate sdzz "$(findmnt -no SOURCE disk)"
     mkdir names numbers && ln -s "$work/sdzz" names && ln -s "$work/sdzz" "numbers/$(<sdzz/dev)"
     mount --bind names /sys/block && mount --bind names /sys/class/block && mount --bind numbers /sys/dev/block
-    verdict() { "${nobody[@]}" promtact gates run hardware_health --directory disk --out disk/out 2>&1 | tail -n 1 || true; }
+    verdict() {
+      "${nobody[@]}" promtact gates run hardware_health --directory disk --out disk/out 2>&1 | tail -n 1 || true
+    }
     expect 0 '^This host is .*; the health of sdzz was not read: .*run the gates as root' verdict
     mkdir sdzz/device && echo QEMU >sdzz/device/vendor
     expect 0 '^This host is [^;]*$' verdict

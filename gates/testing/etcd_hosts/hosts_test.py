@@ -366,7 +366,8 @@ class Volumes(Modelled):
         data = self.machine.data
         run("mount", "-o", "remount,ro", data)
         self.expect_defect("read-only")
-        done = subprocess.run([self.machine.promtact, "gates", "run", "direct_io", "--directory", data,
+        done = subprocess.run([self.machine.promtact, "gates", "run", "direct_io",
+                               "--directory", data,
                                "--out", data / "out"], cwd=data, text=True, capture_output=True,
                               env={"XDG_STATE_HOME": str(self.machine.scratch)})
         self.assertRegex(done.stdout, "(?s)Diagnosis: The volume is read-only.*FAIL +Creating")

@@ -21,6 +21,7 @@ enum class EnvStatus : std::uint8_t {
     reserved, // read by campaigns of the engine or scripts of verification/
 };
 
+/// A variable that the project knows.
 struct EnvVariable {
     std::string_view name{};
     EnvStatus status = EnvStatus::read;
