@@ -1,59 +1,41 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include <array>
+#include <algorithm>
 
+#include <climits>
+#include <openssl/evp.h>
+
+#include <promtact/base/assert.hpp>
 #include <promtact/base/base64.hpp>
 
 namespace promtact::strings {
-namespace {
-
-constexpr std::string_view base64_digits =
-    "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-constexpr std::uint8_t no_base64_digit = 64;
-
-constexpr auto base64_values = [] {
-    std::array<std::uint8_t, 256> table{};
-    table.fill(no_base64_digit);
-    for (std::size_t i = 0; i < base64_digits.size(); ++i)
-        table[static_cast<unsigned char>(base64_digits[i])] = static_cast<std::uint8_t>(i);
-    return table;
-}();
-
-} // namespace
 
 std::string to_base64(std::string_view bytes) {
-    std::string text;
-    text.reserve((bytes.size() + 2) / 3 * 4);
-    for (std::size_t at = 0; at < bytes.size(); at += 3) {
-        const std::string_view three = bytes.substr(at, 3);
-        std::uint32_t bits = 0;
-        for (std::size_t i = 0; i < three.size(); ++i)
-            bits |= std::uint32_t{static_cast<unsigned char>(three[i])} << (16 - 8 * i);
-        for (std::size_t i = 0; i < 4; ++i)
-            text += i <= three.size() ? base64_digits[(bits >> (18 - 6 * i)) & 63U] : '=';
-    }
+    std::string text((bytes.size() + 2) / 3 * 4, '\0');
+    PROMTACT_ASSERT(text.size() <= INT_MAX);
+    // It ends the text with a zero byte, for which a std::string has room.
+    EVP_EncodeBlock(
+        reinterpret_cast<unsigned char*>(text.data()),
+        reinterpret_cast<const unsigned char*>(bytes.data()), static_cast<int>(bytes.size()));
     return text;
 }
 
 std::optional<std::string> from_base64(std::string_view text, SpareBits spare) {
-    if (text.size() % 4 != 0) return std::nullopt;
-    std::string bytes;
-    bytes.reserve(text.size() / 4 * 3);
-    for (int i = 0; i < 2 && text.ends_with('='); ++i)
-        text.remove_suffix(1);
-    std::uint32_t bits = 0; // those that are not yet in a byte
-    std::uint32_t count = 0;
-    for (const char digit : text) {
-        const std::uint8_t value = base64_values[static_cast<unsigned char>(digit)];
-        if (value == no_base64_digit) return std::nullopt;
-        bits = bits << 6U | value;
-        count += 6;
-        if (count < 8) continue;
-        count -= 8;
-        bytes += static_cast<char>(bits >> count);
-        bits &= (1U << count) - 1;
-    }
-    if (spare == SpareBits::must_be_zero && bits != 0) return std::nullopt;
+    if (text.empty()) return "";
+    if (text.size() % 4 != 0 || text.size() > INT_MAX) return std::nullopt;
+    // EVP_DecodeBlock reads '=' as zero bits wherever it stands.
+    const std::string_view padding = text.substr(std::min(text.find('='), text.size()));
+    if (!padding.empty() && padding != "=" && padding != "==") return std::nullopt;
+    std::string bytes(text.size() / 4 * 3, '\0');
+    const int size = EVP_DecodeBlock(
+        reinterpret_cast<unsigned char*>(bytes.data()),
+        reinterpret_cast<const unsigned char*>(text.data()), static_cast<int>(text.size()));
+    // It returns fewer bytes if it skipped white space at either end.
+    if (size != std::ssize(bytes)) return std::nullopt;
+    const std::size_t end = bytes.size() - padding.size();
+    if (spare == SpareBits::must_be_zero && bytes.find_first_not_of('\0', end) != std::string::npos)
+        return std::nullopt;
+    bytes.resize(end);
     return bytes;
 }
 

@@ -21,7 +21,9 @@ TEST(Base64, MatchesTheVectorsOfRfc4648) {
 }
 
 TEST(Base64, RefusesWrongPaddingAndForeignCharacters) {
-    for (const char* bad : {"Zg", "Z===", "====", "Zg==Zg==", "Zg=v", "Zm9-", "Zm9\n", "Zm9\xff"})
+    for (const char* bad :
+         {"Zg", "Z===", "====", "Zg==Zg==", "Zg=v", "Zm9-", "Zm9\n", "Zm9\xff", "    Zm9v",
+          "Zm9v\r\n\r\n", "Zm9v----", "    ", "Zm 9"})
         EXPECT_EQ(from_base64(bad, SpareBits::ignored), std::nullopt) << bad;
 }
 
