@@ -12,11 +12,12 @@ promtact_library(base SOURCES os/atomic_file.cpp disk/block_device.cpp os/clock.
   os/list_directory.cpp os/log.cpp disk/loop_device.cpp disk/mount_table.cpp os/progress.cpp os/read_file.cpp
   disk/scratch_file.cpp os/sha256.cpp disk/small_file.cpp disk/storage_directory.cpp os/sys.cpp os/terminal.cpp
   os/log_queue.cpp os/unique_fd.cpp process/process.cpp markup/chart_axis.cpp markup/markup.cpp
-  process/clock_tracer.cpp process/kernel_timeouts.cpp process/unshifted_time.cpp core/base64.cpp json/json_line.cpp
+  process/clock_tracer.cpp process/kernel_timeouts.cpp process/unshifted_time.cpp core/base64.cpp
+  text/user_text.cpp json/json_line.cpp
   process/file_inputs.cpp process/input_tracer.cpp process/wall_deadlines.cpp os/saved_failure.cpp
   os/private_files.cpp process/ignored_signals.cpp process/registers.cpp os/control_groups.cpp
   os/job_limits.cpp
-  DEPENDS promtact::base_pure PRIVATE OpenSSL::Crypto nlohmann_json::nlohmann_json)
+  DEPENDS promtact::base_pure PRIVATE fmt::fmt OpenSSL::Crypto nlohmann_json::nlohmann_json)
 if(TARGET promtact_base AND NOT PROMTACT_SANITIZE) # assembly is invisible to the sanitizers
   promtact_use_if_present(base PkgConfig::ISAL PROMTACT_HAVE_ISAL)
 endif()
@@ -49,7 +50,7 @@ promtact_test(base FILES core/assert_test.cpp os/atomic_file_test.cpp os/build_i
   os/progress_test.cpp os/read_file_test.cpp core/result_test.cpp core/scenario_test.cpp
   os/sha256_test.cpp json/json_writer_test.cpp core/storage_test.cpp core/strong_id_test.cpp os/sys_test.cpp
   core/trace_hash_test.cpp os/unique_fd_test.cpp core/units_test.cpp
-  core/text_test.cpp core/base64_test.cpp json/json_line_test.cpp
+  core/text_test.cpp core/base64_test.cpp text/user_text_test.cpp json/json_line_test.cpp
   DEPENDS promtact::base promtact::build_info)
 promtact_test(base_log_queue FILES os/log_queue_test.cpp DEPENDS promtact::base)
 promtact_test(base_markup FILES markup/markup_test.cpp markup/metrics_text_test.cpp DEPENDS promtact::base)
@@ -63,5 +64,6 @@ promtact_test(base_storage KIND kernel FILES disk/destroy_guard_kernel_test.cpp 
   DEPENDS promtact::base)
 promtact_fuzz(base json/json_reader_fuzz.cpp DEPENDS promtact::base)
 promtact_fuzz(base os/saved_failure_fuzz.cpp DEPENDS promtact::base)
+promtact_fuzz(base text/user_text_fuzz.cpp DEPENDS promtact::base)
 promtact_fuzz(base core/numbers_fuzz.cpp DEPENDS promtact::base_pure)
 promtact_bench(base FILES base_bench.cpp DEPENDS promtact::base)

@@ -13,6 +13,7 @@
 #include <promtact/base/private_files.hpp>
 #include <promtact/base/private_outputs.hpp>
 #include <promtact/base/text.hpp>
+#include <promtact/base/user_text.hpp>
 #include <promtact/harness/conclusion.hpp>
 #include <promtact/harness/long_run.hpp>
 #include <promtact/harness/outputs.hpp>
@@ -62,13 +63,12 @@ std::string summary_page(const Conclusion& conclusion) {
 bool is_junit_report(const std::filesystem::path& file) {
     std::string head(16'384, '\0');
     std::ifstream(file, std::ios::binary).read(head.data(), std::ssize(head));
-    constexpr std::string_view blank = " \t\r\n\xef\xbb\xbf"; // with the byte order mark
-    std::string_view rest = strings::trimmed(head, blank);
+    std::string_view rest = strings::trimmed(strings::without_byte_order_mark(head));
     while (rest.starts_with("<?") || rest.starts_with("<!")) {
         const std::string_view close = rest.starts_with("<!--") ? "-->" : ">";
         const std::size_t end = rest.find(close);
         if (end == std::string_view::npos) return false;
-        rest = strings::trimmed(rest.substr(end + close.size()), blank);
+        rest = strings::trimmed(rest.substr(end + close.size()));
     }
     const std::string_view tag = rest.substr(0, rest.find_first_of(" \t\r\n/>"));
     return tag == junit_mark || tag == "<testsuites";

@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include <promtact/base/user_text.hpp>
 #include <promtact/harness/word.hpp>
 
 namespace promtact::harness {
@@ -14,29 +15,6 @@ namespace {
 
 constexpr std::size_t shown_bytes_max = 120;
 constexpr std::size_t compared_bytes_max = 64;
-
-/// Bytes of the UTF-8 sequence at the start of text; 0 when it is not one.
-std::size_t sequence_length(std::string_view text) noexcept {
-    const auto byte = [&](std::size_t i) { return static_cast<std::uint8_t>(text[i]); };
-    const auto follows = [&](std::size_t i, unsigned low, unsigned high) {
-        return i < text.size() && byte(i) >= low && byte(i) <= high;
-    };
-    if (text.empty()) return 0;
-    const unsigned first = byte(0);
-    if (first < 0x80) return 1;
-    if (first >= 0xC2 && first <= 0xDF) return follows(1, 0x80, 0xBF) ? 2 : 0;
-    if (first >= 0xE0 && first <= 0xEF) {
-        const unsigned low = first == 0xE0 ? 0xA0 : 0x80;  // overlong below
-        const unsigned high = first == 0xED ? 0x9F : 0xBF; // surrogates above
-        return follows(1, low, high) && follows(2, 0x80, 0xBF) ? 3 : 0;
-    }
-    if (first >= 0xF0 && first <= 0xF4) {
-        const unsigned low = first == 0xF0 ? 0x90 : 0x80;
-        const unsigned high = first == 0xF4 ? 0x8F : 0xBF;
-        return follows(1, low, high) && follows(2, 0x80, 0xBF) && follows(3, 0x80, 0xBF) ? 4 : 0;
-    }
-    return 0;
-}
 
 /// C1 controls (U+0080..U+009F) drive some terminals just like the ASCII ones.
 bool is_control(std::string_view sequence) noexcept {
@@ -48,13 +26,14 @@ bool is_control(std::string_view sequence) noexcept {
 /// Removes one UTF-8 sequence, or one byte that begins none, from the front.
 std::string_view take_sequence(std::string_view& text) noexcept {
     const std::string_view sequence =
-        text.substr(0, std::max<std::size_t>(sequence_length(text), 1));
+        text.substr(0, std::max<std::size_t>(strings::utf8_sequence_length(text), 1));
     text.remove_prefix(sequence.size());
     return sequence;
 }
 
 std::string printable_sequence(std::string_view sequence) {
-    if (sequence_length(sequence) != 0 && !is_control(sequence)) return std::string(sequence);
+    if (strings::utf8_sequence_length(sequence) != 0 && !is_control(sequence))
+        return std::string(sequence);
     std::string out;
     for (const char c : sequence)
         out += fmt::format("\\x{:02x}", static_cast<std::uint8_t>(c));
@@ -104,7 +83,7 @@ only_completion(std::string_view word, std::span<const std::string_view> candida
 
 bool valid_utf8(std::string_view text) noexcept {
     while (!text.empty()) {
-        const std::size_t length = sequence_length(text);
+        const std::size_t length = strings::utf8_sequence_length(text);
         if (length == 0) return false;
         text.remove_prefix(length);
     }

@@ -14,6 +14,7 @@
 
 #include <promtact/base/json_items.hpp>
 #include <promtact/base/json_reader.hpp>
+#include <promtact/base/user_text.hpp>
 
 namespace promtact {
 namespace {
@@ -273,21 +274,13 @@ bool acceptable(std::string_view text, JsonProblems& problems, const JsonLimits&
         problems.add({}, "larger than the limit of " + std::to_string(limits.bytes_max) + " bytes");
         return false;
     }
-    if (text.starts_with("\xEF\xBB\xBF")) {
-        problems.add({}, "starts with a byte order mark");
-        return false;
-    }
-    if (text.starts_with("\xFF\xFE") || text.starts_with("\xFE\xFF")) {
-        problems.add({}, "is UTF-16; save it as UTF-8");
-        return false;
-    }
     if (text.empty()) { // the parser's message for this depends on its version
         problems.add({1, 1}, "unexpected end of input: there is no content");
         return false;
     }
     // The lexer takes a zero byte for the end of the input and would ignore what follows.
-    if (const auto zero = text.find('\0'); zero != std::string_view::npos) {
-        problems.add(position_of(text, zero), "contains a zero byte");
+    if (const auto bad = strings::find_non_text(text); bad != std::string_view::npos) {
+        problems.add(position_of(text, bad), strings::non_text_message(text[bad]));
         return false;
     }
     return true;
@@ -296,6 +289,7 @@ bool acceptable(std::string_view text, JsonProblems& problems, const JsonLimits&
 std::optional<JsonValue> build_tree(
     std::string_view text, JsonProblems& problems, const JsonLimits& limits,
     const JsonItems* items) {
+    text = strings::without_byte_order_mark(text);
     if (!acceptable(text, problems, limits)) return std::nullopt;
     Cursor cursor;
     TreeBuilder builder(cursor, problems, limits, items);

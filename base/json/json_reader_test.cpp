@@ -54,9 +54,17 @@ INSTANTIATE_TEST_SUITE_P(
         BadRow{"LeadingZero", "[01]", {1, 4}, "unexpected number literal"},
         BadRow{"HugeExponent", "[1e999]", {1, 7}, "number overflow"},
         BadRow{"TooDeep", nested(65), {1, 65}, "nested deeper than 64 levels"},
-        BadRow{"ByteOrderMark", "\xEF\xBB\xBF{}", {1, 1}, "byte order mark"},
-        BadRow{"ZeroByte", std::string("{}\n\0x", 5), {2, 1}, "zero byte"},
-        BadRow{"InvalidUtf8", "[\"\xC3\x28\"]", {1, 4}, "ill-formed UTF-8"},
+        BadRow{
+            "Utf16",
+            std::string(
+                "\xFF\xFE"
+                "1\0",
+                4),
+            {1, 1},
+            "not UTF-8"},
+        BadRow{"AfterByteOrderMark", "\xEF\xBB\xBF[1,]", {1, 4}, "unexpected ']'"},
+        BadRow{"ZeroByte", std::string("{}\n\0x", 5), {2, 1}, "not UTF-8 text (byte 0x00)"},
+        BadRow{"InvalidUtf8", "[\"\xC3\x28\"]", {1, 3}, "not UTF-8 text (byte 0xc3)"},
         BadRow{"LoneSurrogate", R"(["\ud800"])", {1, 9}, "surrogate"},
         BadRow{"ControlCharacter", "[\"a\tb\"]", {1, 4}, "control character"}),
     [](const testing::TestParamInfo<BadRow>& row) { return row.param.name; });
@@ -64,7 +72,8 @@ INSTANTIATE_TEST_SUITE_P(
 TEST(Json, AcceptsWhatTheTableRefusesOnceMended) {
     for (const std::string& text :
          {std::string("{}\n"), std::string("[1,\n2]"), std::string(R"({"a": 1, "b": 2})"),
-          nested(64), std::string("[\"\xC3\xA9\"]"), std::string("[0]")}) {
+          nested(64), std::string("[\"\xC3\xA9\"]"), std::string("[0]"),
+          std::string("\xEF\xBB\xBF{}")}) {
         JsonProblems problems;
         EXPECT_TRUE(parse_json(text, problems).has_value()) << text;
         EXPECT_TRUE(problems.empty()) << text;

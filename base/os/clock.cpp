@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include <array>
 #include <cerrno>
 #include <ctime>
+
+#include <fmt/format.h>
 
 #include <promtact/base/assert.hpp>
 #include <promtact/base/clock.hpp>
@@ -10,59 +11,8 @@
 namespace promtact {
 namespace {
 
-constexpr std::int64_t seconds_per_day = 86'400;
 constexpr std::int64_t year_9999_end = 253'402'300'799; // 9999-12-31T23:59:59Z
 constexpr std::int64_t year_0_start = -62'167'219'200;  // 0000-01-01T00:00:00Z
-
-struct Civil {
-    std::int64_t year = 0;
-    unsigned month = 1;
-    unsigned day = 1;
-    std::int64_t second_of_day = 0;
-};
-
-Civil civil_from(std::int64_t unix_seconds) {
-    PROMTACT_ASSERT(unix_seconds >= year_0_start);
-    PROMTACT_ASSERT(unix_seconds <= year_9999_end);
-    std::int64_t days = unix_seconds / seconds_per_day;
-    std::int64_t rest = unix_seconds % seconds_per_day;
-    if (rest < 0) {
-        rest += seconds_per_day;
-        --days;
-    }
-    const std::chrono::year_month_day date{std::chrono::sys_days{std::chrono::days{days}}};
-    return {
-        .year = static_cast<int>(date.year()),
-        .month = static_cast<unsigned>(date.month()),
-        .day = static_cast<unsigned>(date.day()),
-        .second_of_day = rest};
-}
-
-std::string padded(std::int64_t value, std::size_t width) {
-    std::string text = std::to_string(value);
-    PROMTACT_ASSERT(text.size() <= width);
-    return std::string(width - text.size(), '0') + text;
-}
-
-std::string format(
-    std::int64_t unix_seconds, std::string_view date_separator, std::string_view time_separator) {
-    const Civil at = civil_from(unix_seconds);
-    const std::string dash(date_separator);
-    const std::string colon(time_separator);
-    return padded(at.year, 4) + dash + padded(at.month, 2) + dash + padded(at.day, 2) + "T" +
-           padded(at.second_of_day / 3600, 2) + colon + padded(at.second_of_day / 60 % 60, 2) +
-           colon + padded(at.second_of_day % 60, 2) + "Z";
-}
-
-/// Reads the digits where pattern has 'd', and demands equality elsewhere.
-bool matches(std::string_view text, std::string_view pattern) {
-    if (text.size() != pattern.size()) return false;
-    for (std::size_t i = 0; i < text.size(); ++i) {
-        const bool digit = text[i] >= '0' && text[i] <= '9';
-        if (pattern[i] == 'd' ? !digit : text[i] != pattern[i]) return false;
-    }
-    return true;
-}
 
 } // namespace
 
@@ -99,35 +49,42 @@ std::int64_t unix_seconds_now() noexcept {
 }
 
 std::string format_utc(std::int64_t unix_seconds) {
-    return format(unix_seconds, "-", ":");
+    PROMTACT_ASSERT(unix_seconds >= year_0_start);
+    PROMTACT_ASSERT(unix_seconds <= year_9999_end);
+    // gmtime() would read the host's time zone file, and count its leap seconds.
+    const std::chrono::sys_seconds at{std::chrono::seconds{unix_seconds}};
+    const auto day = std::chrono::floor<std::chrono::days>(at);
+    const std::chrono::year_month_day date{day};
+    const std::chrono::hh_mm_ss time{at - day};
+    return fmt::format(
+        "{:04}-{:02}-{:02}T{:02}:{:02}:{:02}Z", int{date.year()}, unsigned{date.month()},
+        unsigned{date.day()}, time.hours().count(), time.minutes().count(), time.seconds().count());
 }
 
 std::string format_utc_compact(std::int64_t unix_seconds) {
-    return format(unix_seconds, "", "");
+    std::string text = format_utc(unix_seconds);
+    std::erase_if(text, [](char c) { return c == '-' || c == ':'; });
+    return text;
 }
 
 Result<std::int64_t> parse_utc(std::string_view text) {
-    if (!matches(text, "dddd-dd-ddTdd:dd:ddZ") && !matches(text, "ddddddddTddddddZ")) {
-        return Error{
-            Errc::invalid_argument, 0,
-            "time stamp \"" + std::string(text.substr(0, 40)) +
-                "\" is not of the form 2026-11-29T20:48:20Z"};
+    const bool compact = text.find('-') == std::string_view::npos;
+    const char* const form = compact ? "%Y%m%dT%H%M%SZ" : "%Y-%m-%dT%H:%M:%SZ";
+    if (std::tm at{}; ::strptime(std::string(text).c_str(), form, &at) != nullptr) {
+        const std::chrono::sys_days day{
+            std::chrono::year{at.tm_year + 1900} / (at.tm_mon + 1) / at.tm_mday};
+        const std::int64_t seconds = std::chrono::seconds{day.time_since_epoch()}.count() +
+                                     (at.tm_hour * 3600 + at.tm_min * 60 + at.tm_sec);
+        // strptime() also takes blanks, short numbers, second 60 and the 30th of February.
+        if (seconds <= year_9999_end &&
+            text == (compact ? format_utc_compact(seconds) : format_utc(seconds)))
+            return seconds;
     }
-    std::array<int, 14> digit{};
-    std::size_t count = 0;
-    for (const char c : text)
-        if (c >= '0' && c <= '9') digit.at(count++) = c - '0';
-    PROMTACT_ASSERT(count == digit.size());
-    const auto two = [&digit](std::size_t at) { return digit[at] * 10 + digit[at + 1]; };
-    const std::chrono::year_month_day date{
-        std::chrono::year{two(0) * 100 + two(2)}, std::chrono::month{static_cast<unsigned>(two(4))},
-        std::chrono::day{static_cast<unsigned>(two(6))}};
-    if (!date.ok() || two(8) > 23 || two(10) > 59 || two(12) > 59) {
-        return Error{
-            Errc::invalid_argument, 0, "time stamp \"" + std::string(text) + "\" does not exist"};
-    }
-    const std::int64_t days = std::chrono::sys_days{date}.time_since_epoch().count();
-    return days * seconds_per_day + two(8) * 3600 + two(10) * 60 + two(12);
+    return Error{
+        Errc::invalid_argument, 0,
+        fmt::format(
+            R"(time stamp "{}" is no valid time of the form 2026-11-29T20:48:20Z)",
+            text.substr(0, 40))};
 }
 
 } // namespace promtact

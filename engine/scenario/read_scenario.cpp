@@ -226,7 +226,6 @@ read_kernel_scenario(const JsonValue& value, JsonProblems& problems, const NodeW
 }
 
 Result<Scenario> read_scenario(std::string_view text, std::string_view source) {
-    if (text.starts_with("\xEF\xBB\xBF")) text.remove_prefix(3); // a byte order mark
     JsonProblems problems;
     const auto value = parse_json(text, problems, {.bytes_max = file_max});
     Scenario scenario;

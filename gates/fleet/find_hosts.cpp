@@ -11,6 +11,7 @@
 #include <promtact/base/list_directory.hpp>
 #include <promtact/base/read_file.hpp>
 #include <promtact/base/text.hpp>
+#include <promtact/base/user_text.hpp>
 #include <promtact/gates/campaign.hpp>
 #include <promtact/gates/fleet.hpp>
 
@@ -198,7 +199,7 @@ std::vector<FleetHost> join(std::vector<Place> places, const std::vector<Expecte
 
 Result<std::vector<ExpectedHost>> parse_host_list(std::string_view text, std::string_view source) {
     std::vector<ExpectedHost> hosts;
-    if (text.starts_with("\xEF\xBB\xBF")) text.remove_prefix(3); // a byte order mark
+    PROMTACT_TRY_ASSIGN(text, strings::user_text(text, source));
     for (std::size_t number = 1; !text.empty(); ++number) {
         const std::size_t end = std::min(text.find('\n'), text.size());
         const std::string_view line = strings::trimmed(text.substr(0, end));

@@ -135,7 +135,7 @@ int report_error(const Error& error, bool json) {
 bool names_no_file_system(const std::string& config) {
     const std::string text = read_text_file(config, Bytes{1U << 20}).value_or("{}");
     JsonProblems ignored;
-    const auto file = parse_json(strings::trimmed(text, "\xEF\xBB\xBF"), ignored);
+    const auto file = parse_json(text, ignored);
     return file && file->find("fs") == nullptr && file->find("fileSystem") == nullptr;
 }
 

@@ -181,7 +181,6 @@ bool ClusterFile::agrees_with(std::string_view settings) const {
 }
 
 Result<ClusterFile> parse_cluster_file(std::string_view text, std::string_view source) {
-    if (text.starts_with("\xEF\xBB\xBF")) text.remove_prefix(3); // as Windows editors save UTF-8
     JsonProblems problems;
     const auto root = parse_json(text, problems, {.bytes_max = cluster_file_bytes_max});
     if (!root) return problems.to_error(source);

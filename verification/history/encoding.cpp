@@ -2,6 +2,8 @@
 // Copyright the Promtact authors
 #include <array>
 
+#include <promtact/base/user_text.hpp>
+
 #include "encoding_internal.hpp"
 
 namespace promtact::history::detail {
@@ -42,21 +44,14 @@ void append_utf16(std::string& text, std::u16string_view units) {
     }
 }
 
-void normalize_encoding(std::string& text) {
-    if (text.starts_with("\xFF\xFE") || text.starts_with("\xFE\xFF")) {
-        const std::size_t high = text[0] == '\xFF' ? 1 : 0;
-        const auto byte = [&](std::size_t at) { return static_cast<unsigned char>(text[at]); };
-        std::u16string units;
-        for (std::size_t i = 2; i + 1 < text.size(); i += 2)
-            units += static_cast<char16_t>(byte(i + high) << 8U | byte(i + 1 - high));
-        text.clear();
-        append_utf16(text, units);
-    }
-    if (text.starts_with("\xEF\xBB\xBF")) text.erase(0, 3);
+Result<void> make_plain_text(std::string& text, std::string_view name) {
     strip_colours(text);
     if (text.ends_with('\x1A')) text.pop_back();
-    for (auto at = text.find('\r'); at != std::string::npos; at = text.find('\r', at + 1))
-        if (text[at + 1] != '\n') text[at] = '\n';
+    // to_edn() stores a server's values and errors as they came, which need not be UTF-8.
+    PROMTACT_TRY_ASSIGN(
+        const std::string_view plain, strings::user_text(text, name, strings::HighBytes::any));
+    text.erase(0, text.size() - plain.size());
+    return {};
 }
 
 } // namespace promtact::history::detail

@@ -26,12 +26,6 @@ Error bad_field(
     return error_at(event.line, fmt::format("{} is {}; expected {}", name, text, expected));
 }
 
-Result<void> require_text(std::string_view text) {
-    if (text.substr(0, 64).find('\0') != std::string_view::npos)
-        return error_at(1, "the file is binary; decompress it, or export the history as EDN");
-    return {};
-}
-
 Result<void> require_empty_log(std::string_view text, Format format) {
     FormReader start(text, false);
     if (format != Format::log || start.rest().empty()) return {};

@@ -22,8 +22,6 @@ std::optional<std::uint64_t> number_of(const Form& form);
 Error bad_field(
     const Event& event, std::string_view name, const Form& found, std::string_view expected);
 
-/// Refuses a binary file.
-Result<void> require_text(std::string_view text);
 /// For a file without operations: refuses text that is in no format.
 Result<void> require_empty_log(std::string_view text, Format format);
 

@@ -315,7 +315,6 @@ class Pairing {
 };
 
 Result<HistoryFile> read_text(std::string_view text, const ReadOptions& options) {
-    PROMTACT_TRY(require_text(text));
     const Format format = detect_format(text);
     Pairing pairing(text, format, options);
     const Result<Skipped> skipped =
@@ -332,7 +331,7 @@ Result<HistoryFile> read_text(std::string_view text, const ReadOptions& options)
 
 Result<HistoryFile>
 read_history(std::string text, std::string_view name, const ReadOptions& options) {
-    detail::normalize_encoding(text);
+    PROMTACT_TRY(detail::make_plain_text(text, name));
     Result<HistoryFile> file = detail::read_text(text, options);
     if (!file) return Error{Errc::format, 0, fmt::format("{}:{}", name, file.error().context)};
     file->name = name;

@@ -47,11 +47,8 @@ TEST(HistoryFile, AllFormatsAndEncodingsGiveTheSameOperation) {
     const std::string console =
         "\x1B[32mINFO [10:00:00,1] jepsen worker 0 - jepsen.print 0\t:invoke\t:cas\t[1 2]\n"
         "\x1B[1;32m0\t:ok\x1B[m\x1B[K\t:cas\t[1 2]\x1B[0m";
-    std::string utf16 = "\xFF\xFE";
-    for (const char c : edn)
-        utf16 += {c, '\0'};
     for (const std::string& text : std::vector<std::string>{
-             edn, "; comment\r[" + edn + "]", "(" + edn + ")", "\xEF\xBB\xBF" + edn, utf16, json,
+             edn, "; comment\r\n[" + edn + "]", "(" + edn + ")", "\xEF\xBB\xBF" + edn, json,
              "[" + json + "]", "#jepsen.history.Op" + edn + "#_{:process 1}",
              call("cas", "[1N #_3 2] :at #inst \"2020\" :set #{\\} ##Inf}"),
              "{:process :nemesis :type :info :f :start :value {\"n1\" #{\"n2\"}}}" + edn,
@@ -64,6 +61,12 @@ TEST(HistoryFile, AllFormatsAndEncodingsGiveTheSameOperation) {
     }
 }
 
+TEST(HistoryFile, AStoredValueNeedNotBeUtf8) {
+    const auto file = read_history(call("write", "\"\xE9\xFF\""), "h");
+    ASSERT_TRUE(file);
+    EXPECT_EQ(file->history.operations.at(0).value, "\xE9\xFF");
+}
+
 TEST(HistoryFile, ErrorsNameTheLineAndTheCause) {
     const std::string good = call("write", "1");
     const std::string invoke = "{:process 0 :type :invoke :f :read}\n";
@@ -71,6 +74,8 @@ TEST(HistoryFile, ErrorsNameTheLineAndTheCause) {
              {good + "{:process 0 :type\n", "h:3: the closing } is missing"},
              {"[" + good, "h:2: the file ends before the closing ]"},
              {good + "{:a \"b}\n", "h:3: the closing quote"},
+             {"; comment\r" + good, "h:1: a CR without an LF"},
+             {std::string("\xFF\xFE;\0", 4), "h:1: not UTF-8 text"},
              {good + "{:a}", "h:3: a map has a key without a value"},
              {good + "{:f 1 :f 2}", "h:3: the field f occurs twice"},
              {good + "17", "h:3: expected an event"},
@@ -94,7 +99,8 @@ TEST(HistoryFile, ErrorsNameTheLineAndTheCause) {
              {"0 :invoke :read nil\n0 :ok :read", "h:2: a value is missing"},
              {"0 :invoke :read nil\n0 ok :read 1", "h:2: expected PROCESS :TYPE"},
              {"a,b\n1,2\n", "h:1: not a history"},
-             {std::string("\x1F\x8B\0", 3), "h:1: the file is binary"}}) {
+             {std::string("\x1F\x8B\0", 3),
+              "h:1: not UTF-8 text (byte 0x00); save it as UTF-8, without compression"}}) {
         const auto file = read_history(text, "h");
         ASSERT_FALSE(file) << text;
         EXPECT_THAT(file.error().context, StartsWith(message));

@@ -333,7 +333,6 @@ void suggest_stale(WorkloadFile& file, WorkloadPlan plan, Report& violation) {
 
 Result<WorkloadReport>
 check_text(std::string& text, const WorkloadPlan& plan, std::string_view model) {
-    normalize_encoding(text);
     std::optional<Order> order = plan.options.order;
     if (!order && !plan.uses_real_time()) order = Order::file;
     PROMTACT_TRY_ASSIGN(
@@ -369,6 +368,7 @@ Result<WorkloadReport> check_workload(
     std::string text, std::string_view name, std::string_view model,
     const WorkloadOptions& options) {
     PROMTACT_TRY_ASSIGN(const detail::WorkloadPlan plan, detail::plan_for(model, options));
+    PROMTACT_TRY(detail::make_plain_text(text, name));
     Result<WorkloadReport> checked = detail::check_text(text, plan, model);
     if (checked) return checked;
     const Error& error = checked.error();

@@ -500,7 +500,6 @@ Error explain_refusal(Error error, std::string_view text, Format format, Workloa
 
 Result<WorkloadFile> read_workload(
     std::string_view text, Workload workload, bool typed_values, std::optional<Order> order) {
-    PROMTACT_TRY(require_text(text));
     const Format format = detect_format(text);
     const bool tuples =
         !has_transactions(workload) && workload != Workload::log && has_query_tuples(text, format);
@@ -517,7 +516,7 @@ Result<WorkloadFile> read_workload(
 } // namespace detail
 
 std::string_view detect_workload(std::string& text) {
-    detail::normalize_encoding(text);
+    if (!detail::make_plain_text(text, "")) return {}; // the reader reports it
     return detail::WorkloadGuess().run(text, detail::detect_format(text));
 }
 

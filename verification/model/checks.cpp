@@ -10,6 +10,7 @@
 #include <promtact/base/read_file.hpp>
 #include <promtact/base/sha256.hpp>
 #include <promtact/base/text.hpp>
+#include <promtact/base/user_text.hpp>
 #include <promtact/model/checks.hpp>
 
 namespace promtact::model {
@@ -67,11 +68,9 @@ Result<Specification> load_specification(const std::filesystem::path& directory)
     }
     Specification files;
     for (const std::string& path : paths) {
-        PROMTACT_TRY_ASSIGN(std::string text, read_text_file(directory / path, Bytes{1U << 20}));
-        if (text.find('\0') != std::string::npos)
-            return Error{Errc::format, 0, (directory / path).string() + " is not UTF-8 text"};
-        if (text.starts_with("\xEF\xBB\xBF")) text.erase(0, 3); // TLC rejects a byte order mark
-        files[path] = std::move(text);
+        const std::filesystem::path file = directory / path;
+        PROMTACT_TRY_ASSIGN(const std::string bytes, read_text_file(file, Bytes{1U << 20}));
+        PROMTACT_TRY_ASSIGN(files[path], strings::user_text(bytes, file.string()));
     }
     return files;
 }

@@ -7,6 +7,7 @@
 #include <promtact/base/bytes.hpp>
 #include <promtact/base/crc32c.hpp>
 #include <promtact/base/json_reader.hpp>
+#include <promtact/base/user_text.hpp>
 #include <promtact/wal/export.hpp>
 
 namespace promtact::wal {
@@ -128,6 +129,8 @@ Result<ExportItem> ExportReader::read(std::string_view line) {
     std::uint32_t crc = 0;
     if (ExportItem record; read_written_record(line, record, crc))
         return accept(std::move(record), crc);
+    if (strings::without_byte_order_mark(line) != line)
+        return bad(Errc::format, "starts with a byte order mark");
     JsonProblems problems;
     const auto value = parse_json(line, problems, {.bytes_max = line_bytes_max, .depth_max = 4});
     if (value && value->kind != JsonKind::object)

@@ -32,9 +32,7 @@ Servers servers_of(const std::string& path) {
     const auto text = read_text_file(path, Bytes{16U << 20});
     if (!text) return Servers::none;
     JsonProblems problems;
-    const std::size_t start = std::min(text->find('{'), text->size()); // after a byte order mark
-    const auto root =
-        parse_json(std::string_view(*text).substr(start), problems, {.bytes_max = text->size()});
+    const auto root = parse_json(*text, problems, {.bytes_max = text->size()});
     const JsonValue* cluster = root ? root->find("cluster") : nullptr;
     if (cluster == nullptr) return Servers::none;
     for (const std::string_view key : {"command", "roles", "root"})

@@ -8,6 +8,7 @@
 #include <fmt/core.h>
 
 #include <promtact/base/text.hpp>
+#include <promtact/base/user_text.hpp>
 
 #include "faults/event_shapes_internal.hpp"
 #include "symptoms_internal.hpp"
@@ -166,7 +167,7 @@ std::optional<std::string> AcceptEntry::warning_about(const Symptom& symptom) co
 
 Result<std::vector<AcceptEntry>>
 read_accept_entries(std::string_view text, const std::string& file) {
-    if (text.starts_with("\xEF\xBB\xBF")) text.remove_prefix(3);
+    PROMTACT_TRY_ASSIGN(text, strings::user_text(text, file));
     std::vector<AcceptEntry> entries;
     for (std::size_t number = 1; !text.empty(); ++number) {
         std::string_view line = text.substr(0, text.find('\n'));

@@ -299,8 +299,6 @@ Result<Plan> read_plan(std::string_view text, const std::filesystem::path& sourc
         "command", "states", "duration",   "jobs",    "keepGoing", "failedSyncs",
         "confirm", "root",   "fileSystem", "share",   "volumes",   "ioErrors",
         "promise", "accept", "survives",   "test",    "ignore",    "quick"};
-    constexpr std::string_view byte_order_mark = "\xEF\xBB\xBF";
-    if (text.starts_with(byte_order_mark)) text.remove_prefix(byte_order_mark.size());
     JsonProblems problems;
     const std::optional<JsonValue> root = parse_json(text, problems);
     if (!root) return problems.to_error(source.string());

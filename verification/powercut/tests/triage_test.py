@@ -171,7 +171,7 @@ class Triage(PowercutCase):
             ["db.conf"])
 
     def test_a_baseline_keeps_what_the_user_wrote(self):
-        own = b"\xef\xbb\xbf# caf\xe9\r\nlost unsynced_name rename * # ours\r\nlost ordering a b"
+        own = b"\xef\xbb\xbf# \xc3\xa9\r\nlost unsynced_name rename * # ours\r\nlost ordering a b"
         self.known.write_bytes(own)
         self.known.chmod(0o640)
         (self.work / "link").symlink_to("known")

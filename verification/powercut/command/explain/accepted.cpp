@@ -11,6 +11,7 @@
 #include <promtact/base/name_part.hpp>
 #include <promtact/base/read_file.hpp>
 #include <promtact/base/text.hpp>
+#include <promtact/base/user_text.hpp>
 #include <promtact/posix/candidates.hpp>
 
 #include "explain/accepted_internal.hpp"
@@ -146,14 +147,11 @@ std::string Signature::line(const std::string& pattern) const {
 }
 
 Result<AcceptedCauses> AcceptedCauses::read(std::string_view text, const std::string& source) {
-    if (text.starts_with("\xEF\xBB\xBF")) text.remove_prefix(3);
-    if (text.find('\0') != std::string_view::npos)
-        return Error{Errc::format, 0, source + ": has a NUL byte; save it as UTF-8"};
+    PROMTACT_TRY_ASSIGN(text, strings::user_text(text, source));
     AcceptedCauses all;
     std::istringstream lines{std::string(text)};
-    const char end = text.find('\n') == std::string_view::npos ? '\r' : '\n';
     std::uint64_t number = 0;
-    for (std::string raw; std::getline(lines, raw, end);) {
+    for (std::string raw; std::getline(lines, raw);) {
         const std::string place = fmt::format("{}:{}", source, ++number);
         const std::string line(strings::trimmed(raw, " \t\r"));
         if (line.empty() || line[0] == '#') continue;

@@ -157,7 +157,7 @@ Result<void> add_entries(
         PROMTACT_TRY_ASSIGN(text, read_text_file(real, Bytes{accept_file_bytes_max}));
     }
     const auto has = [&](std::string_view part) { return text.find(part) != std::string::npos; };
-    const std::string end = has("\r\n") ? "\r\n" : has("\r") && !has("\n") ? "\r" : "\n";
+    const std::string end = has("\r\n") ? "\r\n" : "\n";
     if (exists && entries.empty() && !has(mark + end)) return {};
     if (!text.empty() && text.back() != end.back()) text += end;
     if (complete && has(mark + end)) text.erase(text.find(mark + end), mark.size() + end.size());

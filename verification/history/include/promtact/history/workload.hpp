@@ -122,8 +122,8 @@ Result<WorkloadReport> check_workload(
 /// not JSON.
 Result<std::string> to_edn(std::span<const WorkloadOperation> operations);
 
-/// The entry of workload_models that the operations of a file belong to, or empty. Converts the
-/// text to UTF-8, as the readers do.
+/// The entry of workload_models that the operations of a file belong to, or empty. Removes a
+/// byte order mark and colour codes from the text, as the readers do.
 std::string_view detect_workload(std::string& text);
 
 /// Adds the keys of `promtact.check/1`, and consistency, ruled_out[], undecided[], counts{} and
