@@ -10,13 +10,14 @@ promtact_library(base SOURCES os/atomic_file.cpp disk/block_device.cpp os/clock.
   os/interrupt_guard.cpp json/json_object.cpp json/json_reader.cpp json/json_writer.cpp os/kill_point.cpp
   disk/held_disks.cpp markup/metrics_text.cpp
   os/list_directory.cpp os/log.cpp disk/loop_device.cpp disk/mount_table.cpp os/progress.cpp os/read_file.cpp
-  disk/scratch_file.cpp os/sha256.cpp disk/small_file.cpp disk/storage_directory.cpp os/sys.cpp os/terminal.cpp
+  disk/scratch_file.cpp os/sha256.cpp disk/storage_directory.cpp os/sys.cpp os/terminal.cpp
   os/log_queue.cpp os/unique_fd.cpp process/process.cpp markup/chart_axis.cpp markup/markup.cpp
   process/clock_tracer.cpp process/kernel_timeouts.cpp process/unshifted_time.cpp core/base64.cpp
   text/user_text.cpp json/json_line.cpp
   process/file_inputs.cpp process/input_tracer.cpp process/wall_deadlines.cpp os/saved_failure.cpp
   os/private_files.cpp process/ignored_signals.cpp process/registers.cpp os/control_groups.cpp
   os/job_limits.cpp
+  host/block_counters.cpp host/kernel_text.cpp host/procfs.cpp
   DEPENDS promtact::base_pure PRIVATE fmt::fmt OpenSSL::Crypto nlohmann_json::nlohmann_json)
 if(TARGET promtact_base AND NOT PROMTACT_SANITIZE) # assembly is invisible to the sanitizers
   promtact_use_if_present(base PkgConfig::ISAL PROMTACT_HAVE_ISAL)
@@ -56,6 +57,8 @@ promtact_test(base_log_queue FILES os/log_queue_test.cpp DEPENDS promtact::base)
 promtact_test(base_markup FILES markup/markup_test.cpp markup/metrics_text_test.cpp DEPENDS promtact::base)
 promtact_test(base_process FILES process/process_test.cpp os/saved_failure_test.cpp
   os/interrupt_guard_test.cpp DEPENDS promtact::base)
+promtact_test(base_host FILES host/block_counters_test.cpp host/kernel_text_test.cpp host/procfs_test.cpp
+  DEPENDS promtact::base)
 promtact_test(base_storage FILES disk/block_device_test.cpp disk/destroy_guard_test.cpp disk/disk_watch_test.cpp
   disk/mount_table_test.cpp disk/directory_owner_test.cpp disk/scratch_file_test.cpp disk/storage_directory_test.cpp
   os/control_groups_test.cpp os/job_limits_test.cpp
@@ -65,5 +68,6 @@ promtact_test(base_storage KIND kernel FILES disk/destroy_guard_kernel_test.cpp 
 promtact_fuzz(base json/json_reader_fuzz.cpp DEPENDS promtact::base)
 promtact_fuzz(base os/saved_failure_fuzz.cpp DEPENDS promtact::base)
 promtact_fuzz(base text/user_text_fuzz.cpp DEPENDS promtact::base)
+promtact_fuzz(base host/host_files_fuzz.cpp DEPENDS promtact::base)
 promtact_fuzz(base core/numbers_fuzz.cpp DEPENDS promtact::base_pure)
 promtact_bench(base FILES base_bench.cpp DEPENDS promtact::base)

@@ -2,7 +2,6 @@
 // Copyright the Promtact authors
 #include <array>
 #include <cerrno>
-#include <charconv>
 #include <span>
 
 #include <fcntl.h>
@@ -15,6 +14,7 @@
 #include <linux/capability.h>
 #include <linux/if_link.h>
 
+#include <promtact/base/kernel_text.hpp>
 #include <promtact/base/unique_fd.hpp>
 #include <promtact/ebpf/attachment.hpp>
 #include <promtact/ebpf/features.hpp>
@@ -74,15 +74,6 @@ Feature answered(std::string_view name, int status, std::string_view remedy) {
     return feature;
 }
 
-std::string read_line(const char* path) {
-    const UniqueFd fd{::open(path, O_RDONLY | O_CLOEXEC)};
-    std::array<char, 64> buffer{};
-    const ssize_t got = fd ? ::read(fd.get(), buffer.data(), buffer.size()) : -1;
-    if (got <= 0) return {};
-    const std::string_view text{buffer.data(), static_cast<std::size_t>(got)};
-    return std::string{text.substr(0, text.find('\n'))};
-}
-
 Feature probe_btf() {
     const int status = ::access("/sys/kernel/btf/vmlinux", R_OK) == 0 ? 0 : -errno;
     Feature feature = answered("btf", status, "a kernel with CONFIG_DEBUG_INFO_BTF");
@@ -92,7 +83,7 @@ Feature probe_btf() {
 
 /// Whether a program really was compiled, whatever the sysctl says.
 Feature probe_jit(int program_fd) {
-    const std::string setting = read_line("/proc/sys/net/core/bpf_jit_enable");
+    const std::string setting = read_trimmed("/proc/sys/net/core/bpf_jit_enable").value_or("");
     Feature feature{.name = "jit"};
     if (!setting.empty()) feature.detail = "net.core.bpf_jit_enable = " + setting;
     bpf_prog_info info{};
@@ -203,22 +194,11 @@ void probe_capabilities(std::vector<Feature>& features) {
         Row{"cap_net_admin", CAP_NET_ADMIN, "run as root: links need CAP_NET_ADMIN"},
         Row{"cap_bpf", CAP_BPF, "run as root: programs and maps need CAP_BPF"},
         Row{"cap_net_raw", CAP_NET_RAW, "run as root: packet sockets need CAP_NET_RAW"}};
-    const UniqueFd fd{::open("/proc/thread-self/status", O_RDONLY | O_CLOEXEC)};
-    std::array<char, 4096> buffer{};
-    const ssize_t got = fd ? ::read(fd.get(), buffer.data(), buffer.size() - 1) : -1;
-    const std::string_view text{buffer.data(), got > 0 ? static_cast<std::size_t>(got) : 0};
-    constexpr std::string_view key = "CapEff:\t";
-    const std::size_t at = text.find(key);
-    std::uint64_t effective = 0;
-    bool known = false;
-    if (at != std::string_view::npos) {
-        const char* start = text.data() + at + key.size();
-        known = std::from_chars(start, text.data() + text.size(), effective, 16).ec == std::errc{};
-    }
+    const auto effective = read_keyed_number("/proc/thread-self/status", "CapEff", 16);
     for (const Row& row : rows) {
         Feature feature{.name = row.name};
-        const bool held = (effective >> row.number & 1) != 0;
-        if (known) feature.answer = held ? Answer::yes : Answer::no;
+        const bool held = (effective.value_or(0) >> row.number & 1) != 0;
+        if (effective) feature.answer = held ? Answer::yes : Answer::no;
         if (!held) feature.remedy = row.remedy;
         features.push_back(std::move(feature));
     }
@@ -268,7 +248,8 @@ std::vector<Feature> probe_features() {
     probe_maps(features);
     probe_links(xdp, tc, features);
     probe_capabilities(features);
-    const std::string restricted = read_line("/proc/sys/kernel/unprivileged_bpf_disabled");
+    const std::string restricted =
+        read_trimmed("/proc/sys/kernel/unprivileged_bpf_disabled").value_or("");
     Feature unprivileged{.name = "unprivileged_bpf"};
     if (!restricted.empty()) {
         unprivileged.answer = restricted == "0" ? Answer::yes : Answer::no;

@@ -99,7 +99,7 @@ if(PROMTACT_KERNEL)
                         promtact::gate_stalls promtact::netns promtact::uring fmt::fmt)
   promtact_part(promtact_probe OF promtact_harness SOURCES probe/bpf.cpp probe/cgroups.cpp probe/devices.cpp
                 probe/io_uring.cpp probe/kernel.cpp probe/network.cpp probe/privileges.cpp probe/report.cpp
-                probe/report_json.cpp probe/report_text.cpp probe/roots.cpp probe/storage.cpp
+                probe/report_json.cpp probe/report_text.cpp probe/storage.cpp
                 DEPENDS promtact::cli promtact::ebpf promtact::gates promtact::netns promtact::uring fmt::fmt)
   # What `make gates` builds first. It is promtact-probe until the full program takes that link over.
   promtact_executable(promtact_host SOURCES promtact_host.cpp

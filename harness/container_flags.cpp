@@ -8,7 +8,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/kernel_text.hpp>
 #include <promtact/base/unique_fd.hpp>
 #include <promtact/gates/host_facts.hpp>
 
@@ -39,7 +39,7 @@ std::string for_loop_devices() {
 
 // The default profiles of both engines deny mount(2).
 std::string for_apparmor() {
-    const std::string profile = read_text_file("/proc/self/attr/current", Bytes{4096}).value_or("");
+    const std::string profile = read_kernel_file("/proc/self/attr/current").value_or("");
     return profile.ends_with("(enforce)\n") ? " --security-opt apparmor=unconfined" : "";
 }
 

@@ -75,16 +75,6 @@ std::string marker_text(const Claim& claim) {
     return std::string{claim_header} + " " + claim.marker + "\n";
 }
 
-Result<std::string> boot_id() {
-    constexpr const char* path = "/proc/sys/kernel/random/boot_id";
-    const UniqueFd fd{::open(path, O_RDONLY | O_CLOEXEC)};
-    if (!fd) return Error::from_errno(errno, std::string{"open "} + path);
-    PROMTACT_TRY_ASSIGN(std::string text, read_small_file(fd.get(), path));
-    while (!text.empty() && text.back() == '\n')
-        text.pop_back();
-    return text;
-}
-
 Result<std::string> read_small_file(int fd, const std::filesystem::path& shown) {
     std::string text(file_bytes_max, '\0');
     const ssize_t got = ::pread(fd, text.data(), text.size(), 0);

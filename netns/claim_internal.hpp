@@ -9,7 +9,6 @@
 #include <string_view>
 
 #include <promtact/base/result.hpp>
-#include <promtact/base/unique_fd.hpp>
 #include <promtact/netns/named_namespace.hpp>
 
 namespace promtact::netns {
@@ -20,7 +19,6 @@ Result<Claim> parse_claim(std::string_view text);
 /// The whole content of the file that a namespace is mounted over.
 std::string marker_text(const Claim& claim);
 
-Result<std::string> boot_id();
 Result<std::string> read_small_file(int fd, const std::filesystem::path& shown);
 
 enum class AtName : unsigned char {

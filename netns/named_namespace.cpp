@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include <promtact/base/kill_point.hpp>
+#include <promtact/base/procfs.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/netns/named_namespace.hpp>
 
@@ -93,7 +94,7 @@ Result<void> NamedNamespace::take_name() {
 Result<NamedNamespace>
 NamedNamespace::claim(const NamespaceName& name, const NameDirectories& directories) {
     PROMTACT_TRY_ASSIGN(Namespace made, Namespace::create());
-    PROMTACT_TRY_ASSIGN(std::string boot, boot_id());
+    PROMTACT_TRY_ASSIGN(std::string boot, read_boot_id());
     Claim claim{
         .name = std::string{name.view()},
         .marker = draw_marker(),
@@ -173,7 +174,7 @@ Result<void> reap_one(
 } // namespace
 
 Result<ReapReport> reap_dead_owners(const NameDirectories& directories) {
-    PROMTACT_TRY_ASSIGN(const std::string boot, boot_id());
+    PROMTACT_TRY_ASSIGN(const std::string boot, read_boot_id());
     ReapReport report;
     std::error_code error;
     std::filesystem::directory_iterator entry{directories.claims, error};

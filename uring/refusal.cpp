@@ -1,39 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <cerrno>
-#include <sstream>
-#include <string_view>
 
 #include <sys/resource.h>
 
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/kernel_text.hpp>
 #include <promtact/uring/refusal.hpp>
 
 namespace promtact::uring {
 namespace {
-
-std::optional<int> read_number(const char* path) {
-    std::istringstream file(read_text_file(path, Bytes{4096}).value_or(""));
-    int value = 0;
-    if (file >> value) return value;
-    return std::nullopt;
-}
-
-// The thread's own status: a filter may be installed on one thread only.
-int read_seccomp_mode() {
-    constexpr std::string_view key = "Seccomp:";
-    std::istringstream file(
-        read_text_file("/proc/thread-self/status", Bytes{1U << 20}).value_or(""));
-    std::string line;
-    while (std::getline(file, line)) {
-        if (line.starts_with(key)) {
-            std::istringstream rest(line.substr(key.size()));
-            int mode = 0;
-            if (rest >> mode) return mode;
-        }
-    }
-    return 0;
-}
 
 std::string limit_text(const Surroundings& around) {
     if (around.memlock_unlimited) return "RLIMIT_MEMLOCK is unlimited";
@@ -70,8 +45,11 @@ std::string denied_text(const Surroundings& around) {
 
 Surroundings read_surroundings() {
     Surroundings around;
-    around.io_uring_disabled = read_number("/proc/sys/kernel/io_uring_disabled");
-    around.seccomp_mode = read_seccomp_mode();
+    if (const auto setting = read_number("/proc/sys/kernel/io_uring_disabled"))
+        around.io_uring_disabled = static_cast<int>(*setting);
+    // A filter may be installed on one thread only.
+    around.seccomp_mode =
+        static_cast<int>(read_keyed_number("/proc/thread-self/status", "Seccomp").value_or(0));
     rlimit limit{};
     if (::getrlimit(RLIMIT_MEMLOCK, &limit) == 0) {
         around.memlock_unlimited = limit.rlim_cur == RLIM_INFINITY;

@@ -2,36 +2,27 @@
 // Copyright the Promtact authors
 #include <algorithm>
 #include <cerrno>
-#include <charconv>
 
 #include <fcntl.h>
 #include <sys/stat.h>
 
 #include <promtact/base/block_device.hpp>
 #include <promtact/base/block_folder.hpp>
+#include <promtact/base/kernel_text.hpp>
 #include <promtact/base/list_directory.hpp>
 #include <promtact/base/unique_fd.hpp>
-
-#include "small_file_internal.hpp"
 
 namespace promtact {
 namespace {
 
 namespace fs = std::filesystem;
 
-std::optional<std::uint64_t> number_in(const std::string& text) {
-    std::uint64_t value = 0;
-    const auto [end, failure] = std::from_chars(text.data(), text.data() + text.size(), value);
-    if (failure != std::errc{} || end != text.data() + text.size()) return std::nullopt;
-    return value;
-}
-
 std::string text_or_empty(const fs::path& path) {
     return read_trimmed(path.string()).value_or("");
 }
 
 std::optional<bool> flag_in(const fs::path& path) {
-    const auto value = number_in(text_or_empty(path));
+    const auto value = read_number(path);
     if (!value) return std::nullopt;
     return *value != 0;
 }
@@ -40,25 +31,15 @@ std::vector<std::string> names_in(const fs::path& directory) {
     return list_directory(directory).value_or({}); // an absent folder is an empty list
 }
 
-// "none [mq-deadline] kyber" marks the active one.
-std::string bracketed(const std::string& text) {
-    const std::size_t open = text.find('[');
-    const std::size_t close = text.find(']', open == std::string::npos ? 0 : open);
-    if (open == std::string::npos || close == std::string::npos) return text;
-    return text.substr(open + 1, close - open - 1);
-}
-
 void read_queue(const fs::path& queue, BlockDeviceFacts& facts) {
-    const auto number = [&](const char* name) {
-        return number_in(text_or_empty(queue / name)).value_or(0);
-    };
+    const auto number = [&](const char* name) { return read_number(queue / name).value_or(0); };
     facts.logical_sector_bytes = static_cast<std::uint32_t>(number("logical_block_size"));
     facts.physical_sector_bytes = static_cast<std::uint32_t>(number("physical_block_size"));
     facts.atomic_write_unit_max_bytes = number("atomic_write_unit_max_bytes");
     facts.rotational = flag_in(queue / "rotational");
     facts.fua = flag_in(queue / "fua");
     facts.write_cache = text_or_empty(queue / "write_cache");
-    facts.scheduler = bracketed(text_or_empty(queue / "scheduler"));
+    facts.scheduler = chosen_word(text_or_empty(queue / "scheduler"));
 }
 
 // Holders of a disk are those of its partitions as well.
@@ -87,18 +68,16 @@ Result<BlockDeviceFacts> read_folder(const fs::path& folder) {
     const fs::path disk = fs::exists(folder / "partition", ignored) ? folder.parent_path() : folder;
     facts.name = folder.filename().string();
     facts.disk = disk.filename().string();
-    const std::string dev = text_or_empty(folder / "dev");
-    const std::size_t colon = dev.find(':');
-    const auto major = number_in(dev.substr(0, colon));
-    const auto minor = colon == std::string::npos ? std::nullopt : number_in(dev.substr(colon + 1));
-    const auto sectors = number_in(text_or_empty(folder / "size"));
-    if (!major || !minor || !sectors || *sectors > (~std::uint64_t{0} >> 9))
+    const auto number = parse_device_number(text_or_empty(folder / "dev"));
+    const auto sectors = read_number(folder / "size");
+    if (!number || !sectors || *sectors > (~std::uint64_t{0} >> 9))
         return Error{Errc::format, 0, "read dev and size in " + folder.string()};
-    facts.number = {
-        .major = static_cast<std::uint32_t>(*major), .minor = static_cast<std::uint32_t>(*minor)};
+    facts.number = *number;
     facts.size_bytes = *sectors * 512; // sysfs always counts 512-byte sectors
     facts.read_only = flag_in(folder / "ro").value_or(false);
-    facts.model = text_or_empty(disk / "device" / "model");
+    // Leading blanks stay, because stored results have digests of the model.
+    facts.model = read_kernel_file(disk / "device" / "model").value_or("");
+    facts.model.erase(facts.model.find_last_not_of(" \t\n") + 1);
     read_queue(disk / "queue", facts);
     read_relations(folder, facts);
     return facts;
@@ -140,42 +119,14 @@ Result<BlockDeviceFacts> find_block_device(const std::string& name, const System
     return read_folder(folder);
 }
 
-Result<BlockCounters> read_block_counters(const std::string& disk, const SystemRoots& roots) {
-    const std::string path = roots.sys + "/block/" + disk + "/stat";
-    PROMTACT_TRY_ASSIGN(const std::string text, read_trimmed(path));
-    std::vector<std::uint64_t> fields;
-    const char* at = text.data();
-    const char* const end = text.data() + text.size();
-    while (at != end) {
-        if (*at == ' ') {
-            ++at;
-            continue;
-        }
-        std::uint64_t value = 0;
-        const auto [next, failure] = std::from_chars(at, end, value);
-        if (failure != std::errc{}) return Error{Errc::format, 0, "read " + path};
-        fields.push_back(value);
-        at = next;
-    }
-    if (fields.size() < 11) return Error{Errc::format, 0, "read " + path};
-    BlockCounters counters{.writes = fields[4], .write_bytes = fields[6] * 512};
-    if (fields.size() >= 16) counters.flushes = fields[15];
-    return counters;
-}
-
 Result<Mount> mount_of(int fd, const SystemRoots& roots) {
     struct stat status {};
     if (::fstat(fd, &status) != 0)
         return Error::from_errno(errno, "stat descriptor " + std::to_string(fd));
     PROMTACT_TRY_ASSIGN(
-        const std::string info, read_small_file(roots.proc + "/self/fdinfo/" + std::to_string(fd)));
-    const std::size_t at = info.find("mnt_id:");
-    std::optional<std::uint64_t> id;
-    if (at != std::string::npos) {
-        const std::size_t digits = info.find_first_of("0123456789", at);
-        const std::size_t stop = std::min(info.find('\n', at), info.size());
-        if (digits < stop) id = number_in(info.substr(digits, stop - digits));
-    }
+        const std::string info,
+        read_kernel_file(roots.proc + "/self/fdinfo/" + std::to_string(fd)));
+    const auto id = keyed_number(info, "mnt_id");
     PROMTACT_TRY_ASSIGN(std::vector<Mount> mounts, read_mounts(roots));
     for (Mount& mount : mounts)
         if (id && mount.id == *id) return std::move(mount);

@@ -102,29 +102,6 @@ TEST(BlockDevice, FollowsSlavesDownToTheDisks) {
         devices_below(*top, system.roots()), UnorderedElementsAre("dm-0", "md0", "sdb1", "sdb"));
 }
 
-TEST(BlockDevice, CountsWritesAndFlushes) {
-    const testing::FakeSystem system;
-    system.write("sys/devices/vda/stat", "1 2 3 4 50 6 70 8 0 9 10 11 12 13 14 150 16\n");
-
-    const auto counters = read_block_counters("vda", system.roots());
-
-    ASSERT_TRUE(counters);
-    EXPECT_EQ(counters->writes, 50U);
-    EXPECT_EQ(counters->write_bytes, 70U * 512);
-    EXPECT_EQ(counters->flushes, 150U);
-}
-
-TEST(BlockDevice, AnOldKernelHasNoFlushCounter) {
-    const testing::FakeSystem system;
-    system.write("sys/devices/vda/stat", "1 2 3 4 50 6 70 8 0 9 10\n");
-    const auto counters = read_block_counters("vda", system.roots());
-    ASSERT_TRUE(counters);
-    EXPECT_FALSE(counters->flushes.has_value());
-
-    system.write("sys/devices/vda/stat", "1 2 x\n");
-    EXPECT_FALSE(read_block_counters("vda", system.roots()));
-}
-
 TEST(BlockDevice, RefusesAnUnknownNumberAndADamagedSize) {
     const testing::FakeSystem system;
     EXPECT_EQ(

@@ -12,8 +12,7 @@
 #include <linux/fs.h>
 
 #include <promtact/base/destroy_guard.hpp>
-
-#include "small_file_internal.hpp"
+#include <promtact/base/kernel_text.hpp>
 
 namespace promtact {
 namespace {

@@ -2,25 +2,12 @@
 // Copyright the Promtact authors
 #include <algorithm>
 
+#include <promtact/base/block_counters.hpp>
 #include <promtact/base/disk_watch.hpp>
+#include <promtact/base/kernel_text.hpp>
 #include <promtact/base/list_directory.hpp>
 
-#include "small_file_internal.hpp"
-
 namespace promtact {
-
-// The hidden disks are not among the slaves, and have no device number.
-std::vector<std::string> counting_disks(const std::string& disk, const SystemRoots& roots) {
-    const std::size_t split = disk.rfind('n');
-    if (!disk.starts_with("nvme") || split == 0) return {disk};
-    std::vector<std::string> paths = list_directory(roots.sys + "/block").value_or({});
-    std::erase_if(paths, [&](const std::string& name) {
-        return !name.starts_with(disk.substr(0, split) + "c") ||
-               !name.ends_with(disk.substr(split));
-    });
-    if (paths.empty()) return {disk};
-    return paths;
-}
 
 bool has_request_queue(const std::string& disk, const SystemRoots& roots) {
     const std::string counting = counting_disks(disk, roots).front();
@@ -97,13 +84,11 @@ DiskWatch DiskWatch::cached() const {
 Result<DiskTraffic> DiskWatch::read() const {
     DiskTraffic sum;
     for (const BlockDeviceFacts& disk : disks_) {
-        for (const std::string& name : counting_disks(disk.name, roots_)) {
-            PROMTACT_TRY_ASSIGN(const BlockCounters now, read_block_counters(name, roots_));
-            sum +=
-                {.flushes = now.flushes.value_or(0),
-                 .writes = now.writes,
-                 .write_bytes = now.write_bytes};
-        }
+        PROMTACT_TRY_ASSIGN(const BlockCounters now, read_block_counters(disk.name, roots_));
+        sum +=
+            {.flushes = now.flushes.value_or(0),
+             .writes = now.writes,
+             .write_bytes = now.write_bytes};
     }
     return sum;
 }

@@ -113,7 +113,7 @@ TEST(MultipathNvme, SumsTheHiddenPathsOfItsOwnNamespace) {
     system.disk("nvme1n1", "259:0", 1 << 20);
     counters(system, "nvme1n1", 2, 0);
     for (const std::string path : {"nvme1c1n1", "nvme1c2n1", "nvme1c1n11", "nvme11c3n1"})
-        system.write("sys/block/" + path + "/stat", "0 0 0 0 1 0 8 0 0 0 0 0 0 0 0 5 0\n");
+        system.hidden_disk(path, "0 0 0 0 1 0 8 0 0 0 0 0 0 0 0 5 0\n");
 
     const auto watch =
         DiskWatch::below(*find_block_device("nvme1n1", system.roots()), system.roots());

@@ -7,15 +7,14 @@
 #include <sys/stat.h>
 
 #include <promtact/base/held_disks.hpp>
+#include <promtact/base/kernel_text.hpp>
 #include <promtact/base/mount_table.hpp>
-#include <promtact/base/read_file.hpp>
 
 namespace promtact {
 
 std::vector<UniqueFd> hold_mounted_disks() {
     // Without /proc, no namespace is created either.
-    const std::string table =
-        read_text_file("/proc/thread-self/mountinfo", Bytes{64U << 20}).value_or("");
+    const std::string table = read_kernel_file("/proc/thread-self/mountinfo").value_or("");
     std::vector<UniqueFd> held;
     std::set<dev_t> devices;
     for (const Mount& mount : parse_mounts(table).value_or({})) {

@@ -10,11 +10,10 @@
 
 #include <linux/loop.h>
 
+#include <promtact/base/kernel_text.hpp>
 #include <promtact/base/kill_point.hpp>
 #include <promtact/base/loop_device.hpp>
 #include <promtact/base/scratch_file.hpp>
-
-#include "small_file_internal.hpp"
 
 namespace promtact {
 namespace {

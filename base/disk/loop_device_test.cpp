@@ -12,10 +12,11 @@
 
 #include <gtest/gtest.h>
 
+#include <promtact/base/block_counters.hpp>
+#include <promtact/base/kernel_text.hpp>
 #include <promtact/base/kill_point.hpp>
 #include <promtact/base/loop_device.hpp>
 
-#include "small_file_internal.hpp"
 #include "temporary_directory.hpp"
 
 namespace promtact {

@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include <charconv>
 #include <optional>
 
 #include <sys/sysmacros.h>
 
+#include <promtact/base/block_folder.hpp>
+#include <promtact/base/kernel_text.hpp>
 #include <promtact/base/mount_table.hpp>
-
-#include "small_file_internal.hpp"
 
 namespace promtact {
 namespace {
@@ -42,12 +41,6 @@ std::vector<std::string_view> words_of(std::string_view line) {
     return words;
 }
 
-template <class Number>
-bool parse_number(std::string_view text, Number& out) {
-    const auto [end, failure] = std::from_chars(text.data(), text.data() + text.size(), out);
-    return failure == std::errc{} && end == text.data() + text.size();
-}
-
 std::optional<Mount> parse_mount(std::string_view line) {
     const std::vector<std::string_view> words = words_of(line);
     std::size_t dash = 6; // optional fields follow word 5 and end with a single dash
@@ -55,12 +48,11 @@ std::optional<Mount> parse_mount(std::string_view line) {
         ++dash;
     if (dash + 2 >= words.size()) return std::nullopt;
     Mount mount;
-    const std::string_view device = words[2];
-    const std::size_t colon = device.find(':');
-    if (colon == std::string_view::npos || !parse_number(words[0], mount.id) ||
-        !parse_number(device.substr(0, colon), mount.device.major) ||
-        !parse_number(device.substr(colon + 1), mount.device.minor))
-        return std::nullopt;
+    const auto id = parse_number(words[0]);
+    const auto device = parse_device_number(words[2]);
+    if (!id || !device) return std::nullopt;
+    mount.id = *id;
+    mount.device = *device;
     mount.root = unescape(words[3]);
     mount.mount_point = unescape(words[4]);
     mount.options = unescape(words[5]);
@@ -78,6 +70,15 @@ std::string to_string(DeviceNumber number) {
 
 DeviceNumber device_number(std::uint64_t dev) noexcept {
     return {.major = gnu_dev_major(dev), .minor = gnu_dev_minor(dev)};
+}
+
+std::optional<DeviceNumber> parse_device_number(std::string_view text) {
+    const std::size_t colon = text.find(':');
+    if (colon == std::string_view::npos) return std::nullopt;
+    const std::uint64_t major = parse_number(text.substr(0, colon)).value_or(UINT64_MAX);
+    const std::uint64_t minor = parse_number(text.substr(colon + 1)).value_or(UINT64_MAX);
+    if (major > UINT32_MAX || minor > UINT32_MAX) return std::nullopt;
+    return DeviceNumber{static_cast<std::uint32_t>(major), static_cast<std::uint32_t>(minor)};
 }
 
 Result<std::vector<Mount>> parse_mounts(std::string_view text) {
@@ -98,12 +99,12 @@ Result<std::vector<Mount>> parse_mounts(std::string_view text) {
 }
 
 Result<std::vector<Mount>> read_mounts(const SystemRoots& roots) {
-    PROMTACT_TRY_ASSIGN(const std::string text, read_small_file(roots.proc + "/self/mountinfo"));
+    PROMTACT_TRY_ASSIGN(const std::string text, read_kernel_file(roots.proc + "/self/mountinfo"));
     return parse_mounts(text);
 }
 
 Result<std::vector<std::string>> read_swaps(const SystemRoots& roots) {
-    auto text = read_small_file(roots.proc + "/swaps");
+    auto text = read_kernel_file(roots.proc + "/swaps");
     if (!text && text.error().code == Errc::not_found) return std::vector<std::string>{};
     if (!text) return std::move(text).error();
     std::vector<std::string> names;

@@ -15,8 +15,8 @@
 #include <promtact/base/block_device.hpp>
 #include <promtact/base/block_folder.hpp>
 #include <promtact/base/directory_owner.hpp>
+#include <promtact/base/kernel_text.hpp>
 #include <promtact/base/kill_point.hpp>
-#include <promtact/base/read_file.hpp>
 #include <promtact/base/storage_directory.hpp>
 #include <promtact/base/sys.hpp>
 
@@ -60,9 +60,8 @@ bool lacks_journal(int directory) {
     const ScopedSysCalls calls(real_sys_calls);
     const auto device = block_folder(device_number(status.st_dev));
     if (!device) return false;
-    const auto task =
-        read_text_file("/sys/fs/ext4" / device->filename() / "journal_task", Bytes{4096});
-    return task && task->starts_with("<none>");
+    return read_trimmed("/sys/fs/ext4" / device->filename() / "journal_task").value_or("") ==
+           "<none>";
 }
 
 // Without a journal, the file stays open until the disk has neither its name nor a link count.

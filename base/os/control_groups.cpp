@@ -6,10 +6,8 @@
 
 #include <promtact/base/control_groups.hpp>
 #include <promtact/base/cores.hpp>
-#include <promtact/base/numbers.hpp>
-#include <promtact/base/read_file.hpp>
-
-#include "disk/small_file_internal.hpp"
+#include <promtact/base/kernel_text.hpp>
+#include <promtact/base/procfs.hpp>
 
 namespace promtact {
 namespace {
@@ -22,11 +20,9 @@ bool lists_controller(const std::string& commas, std::string_view word) {
 
 // Orders limits written as "amount" or "quota period". "max" and "-1" mean none.
 double limit_magnitude(std::string_view text) {
-    const std::size_t blank = text.find(' ');
-    const auto amount = parse_u64(text.substr(0, blank));
+    const auto amount = number_in_column(text, 0);
     if (!amount) return std::numeric_limits<double>::infinity();
-    if (blank == std::string_view::npos) return static_cast<double>(*amount);
-    const auto period = std::max<std::uint64_t>(1, parse_u64(text.substr(blank + 1)).value_or(1));
+    const auto period = std::max<std::uint64_t>(1, number_in_column(text, 1).value_or(1));
     return static_cast<double>(*amount) / static_cast<double>(period);
 }
 
@@ -34,16 +30,14 @@ double limit_magnitude(std::string_view text) {
 
 Result<ControlGroups> ControlGroups::read(const SystemRoots& roots) {
     ControlGroups groups;
-    PROMTACT_TRY_ASSIGN(
-        groups.memberships_, read_text_file(roots.proc + "/self/cgroup", Bytes{1U << 20}));
+    PROMTACT_TRY_ASSIGN(groups.memberships_, read_kernel_file(roots.proc + "/self/cgroup"));
     PROMTACT_TRY_ASSIGN(groups.mounts_, read_mounts(roots));
     return groups;
 }
 
 Result<ControlGroups> ControlGroups::read_of(std::uint32_t pid) {
     PROMTACT_TRY_ASSIGN(ControlGroups groups, read());
-    const std::string file = "/proc/" + std::to_string(pid) + "/cgroup";
-    PROMTACT_TRY_ASSIGN(groups.memberships_, read_text_file(file, Bytes{1U << 20}));
+    PROMTACT_TRY_ASSIGN(groups.memberships_, read_kernel_file(proc_folder(pid) + "/cgroup"));
     return groups;
 }
 
@@ -97,11 +91,23 @@ ControlGroups::tightest(std::string_view controller, std::string_view file) cons
 
 std::optional<std::uint64_t> ControlGroups::cpu_quota_ppm() const {
     const std::string text = limit("cpu.max", "cpu", "cpu.cfs_quota_us").value_or("");
-    std::uint64_t quota = 0;
-    std::uint64_t period = 0;
-    std::istringstream(text) >> quota >> period; // "max" and "-1" leave the period 0
-    if (period == 0) return std::nullopt;
-    return quota * ppm_per_cpu / period;
+    const auto quota = number_in_column(text, 0); // not a number if it is "max" or "-1"
+    const std::uint64_t period = number_in_column(text, 1).value_or(0);
+    if (!quota || period == 0) return std::nullopt;
+    return *quota * ppm_per_cpu / period;
+}
+
+std::optional<std::uint64_t> ControlGroups::throttled_ns() const {
+    std::optional<std::uint64_t> total;
+    const auto add = [&](std::string_view controller, std::string_view key, std::uint64_t unit_ns) {
+        for (const std::string& group : lineage(controller)) {
+            if (const auto time = read_keyed_number(group + "/cpu.stat", key))
+                total = total.value_or(0) + *time * unit_ns;
+        }
+    };
+    add("", "throttled_usec", 1000);
+    add("cpu", "throttled_time", 1);
+    return total;
 }
 
 std::uint64_t default_jobs(const SystemRoots& roots) {

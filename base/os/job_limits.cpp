@@ -2,17 +2,14 @@
 // Copyright the Promtact authors
 #include <algorithm>
 #include <atomic>
-#include <sstream>
 
 #include <sys/resource.h>
 
 #include <promtact/base/assert.hpp>
 #include <promtact/base/control_groups.hpp>
 #include <promtact/base/job_limits.hpp>
+#include <promtact/base/kernel_text.hpp>
 #include <promtact/base/list_directory.hpp>
-#include <promtact/base/numbers.hpp>
-
-#include "disk/small_file_internal.hpp"
 
 namespace promtact {
 namespace job_limits {
@@ -26,19 +23,6 @@ constexpr std::uint64_t descriptors_reserved = 64;
 // Both are 0 until the limit has been raised.
 std::atomic<rlim_t> users_limit = 0;
 std::atomic<rlim_t> raised_limit = 0;
-
-Amount number_after(const std::string& file, std::string_view key) {
-    std::istringstream words(read_small_file(file).value_or(""));
-    for (std::string word; words >> word;) {
-        if (std::uint64_t number = 0; word == key && words >> number) return number;
-    }
-    return std::nullopt;
-}
-
-Amount number_in(const std::string& file) {
-    const auto number = parse_u64(read_trimmed(file).value_or(""));
-    return number ? Amount(*number) : std::nullopt;
-}
 
 std::uint64_t free_descriptors(const SystemRoots& roots) {
     rlimit files{};
@@ -64,26 +48,24 @@ std::uint64_t jobs_within_limits(const JobCost& cost, const SystemRoots& roots) 
 }
 
 std::optional<std::uint64_t> available_memory(const SystemRoots& roots) {
-    using job_limits::number_after;
-    using job_limits::number_in;
-    job_limits::Amount least = number_after(roots.proc + "/meminfo", "MemAvailable:");
+    job_limits::Amount least = read_keyed_number(roots.proc + "/meminfo", "MemAvailable");
     if (least) *least *= 1024;
     const auto lower = [&](job_limits::Amount limit, std::uint64_t used) {
         if (limit) least = std::min(least.value_or(UINT64_MAX), *limit - std::min(*limit, used));
     };
     const auto stat = [](const std::string& group, std::string_view key) {
-        return number_after(group + "/memory.stat", key).value_or(0);
+        return read_keyed_number(group + "/memory.stat", key).value_or(0);
     };
     const ControlGroups groups = ControlGroups::read(roots).value_or({});
     for (const std::string& group : groups.lineage("")) {
         const std::uint64_t used = stat(group, "anon") + stat(group, "shmem");
-        lower(number_in(group + "/memory.max"), used);
-        lower(number_in(group + "/memory.high"), used);
+        lower(read_number(group + "/memory.max"), used);
+        lower(read_number(group + "/memory.high"), used);
     }
     for (const std::string& group : groups.lineage("memory")) {
         const std::uint64_t used = stat(group, "total_rss") + stat(group, "total_shmem");
-        lower(number_in(group + "/memory.limit_in_bytes"), used);
-        lower(number_after(group + "/memory.stat", "hierarchical_memory_limit"), used);
+        lower(read_number(group + "/memory.limit_in_bytes"), used);
+        lower(read_keyed_number(group + "/memory.stat", "hierarchical_memory_limit"), used);
     }
     return least;
 }

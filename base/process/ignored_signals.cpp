@@ -7,7 +7,6 @@
 #include <csignal>
 #include <cstdint>
 #include <deque>
-#include <fstream>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -23,6 +22,7 @@
 
 #include <promtact/base/assert.hpp>
 #include <promtact/base/ignored_signals.hpp>
+#include <promtact/base/procfs.hpp>
 #include <promtact/base/unique_fd.hpp>
 
 #include "kernel_timeouts_internal.hpp"
@@ -57,21 +57,14 @@ struct Transfer {
 namespace {
 
 std::uint64_t signal_set(int thread, std::string_view field) {
-    std::ifstream status("/proc/" + std::to_string(thread) + "/status");
-    std::string word;
-    std::getline(status, word); // the program's name
-    while (status >> word && word != field) {
-    }
-    std::uint64_t set = 0;
-    status >> std::hex >> set;
-    return set;
+    return thread_status(thread, field, 16).value_or(0);
 }
 
 bool ignores(int thread, int signal) {
     const bool by_default = signal == SIGCHLD || signal == SIGURG || signal == SIGWINCH;
     const std::uint64_t bit = std::uint64_t{1} << (signal - 1);
-    if (by_default) return (signal_set(thread, "SigCgt:") & bit) == 0;
-    return (signal_set(thread, "SigIgn:") & bit) != 0;
+    if (by_default) return (signal_set(thread, "SigCgt") & bit) == 0;
+    return (signal_set(thread, "SigIgn") & bit) != 0;
 }
 
 // It asks no file system, since a FUSE server may be waiting for the tracer.
@@ -245,8 +238,8 @@ class IgnoredSignals::Remainder {
         rest_.advance(count);
         if (rest_.buffers.empty()) return false;
         // Without a signal, an error or the end of the stream has shortened it.
-        return whole || ignored_signals::signal_set(thread_, "ShdPnd:") != 0 ||
-               ignored_signals::signal_set(thread_, "SigPnd:") != 0;
+        return whole || ignored_signals::signal_set(thread_, "ShdPnd") != 0 ||
+               ignored_signals::signal_set(thread_, "SigPnd") != 0;
     }
 
     void shorten_timeout(Registers& call) const {

@@ -7,7 +7,6 @@
 #include <csignal>
 #include <ctime>
 #include <fstream>
-#include <sstream>
 #include <string>
 
 #include <sys/ioctl.h>
@@ -19,6 +18,7 @@
 
 #include <linux/futex.h>
 
+#include <promtact/base/procfs.hpp>
 #include <promtact/base/seccomp_filter.hpp>
 #include <promtact/base/unique_fd.hpp>
 
@@ -117,12 +117,7 @@ bool fire_descriptor_timer(pid_t process, int descriptor, std::int64_t passed_ns
 } // namespace
 
 pid_t process_of(pid_t thread) {
-    std::ifstream status("/proc/" + std::to_string(thread) + "/status");
-    std::string line;
-    while (std::getline(status, line) && !line.starts_with("Tgid:")) {
-    }
-    pid_t process = 0;
-    std::istringstream(line) >> line >> process;
+    const auto process = static_cast<pid_t>(thread_status(thread, "Tgid").value_or(0));
     // /proc may be that of another PID namespace.
     return ::syscall(SYS_tgkill, process, thread, 0) == 0 ? process : thread;
 }

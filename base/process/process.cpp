@@ -21,7 +21,7 @@
 #include <promtact/base/job_limits.hpp>
 #include <promtact/base/numbers.hpp>
 #include <promtact/base/process.hpp>
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/procfs.hpp>
 #include <promtact/base/text.hpp>
 
 namespace promtact::process {
@@ -148,19 +148,6 @@ const char* prepare_child(const Options& options, const std::array<int, 3>& stre
     return nullptr;
 }
 
-// The numeric fields of /proc/<pid>/stat, indexed as in proc(5).
-Result<std::vector<std::uint64_t>> stat_fields(int pid) {
-    const std::string path = "/proc/" + std::to_string(pid) + "/stat";
-    PROMTACT_TRY_ASSIGN(const std::string text, read_text_file(path, Bytes{4096}));
-    // Field 2 is the program's name in parentheses, and may itself contain any character.
-    std::istringstream words(text.substr(text.rfind(')') + 1));
-    std::vector<std::uint64_t> fields(3);
-    for (std::string word; words >> word;)
-        fields.push_back(parse_u64(word).value_or(0));
-    if (fields.size() <= 24) return Error{Errc::format, 0, "read " + path};
-    return fields;
-}
-
 std::chrono::microseconds duration_of(const timeval& time) {
     return std::chrono::seconds(time.tv_sec) + std::chrono::microseconds(time.tv_usec);
 }
@@ -246,19 +233,17 @@ Result<Process> Process::attach(std::string_view identity) {
 
 Result<std::string> Process::identity() const {
     if (exit_) return Error{Errc::not_found, 0, "process " + std::to_string(pid_)};
-    PROMTACT_TRY_ASSIGN(const auto fields, stat_fields(pid_));
-    const auto boot = read_text_file("/proc/sys/kernel/random/boot_id", Bytes{64});
-    if (!boot) return boot.error();
-    return std::to_string(pid_) + " " + std::to_string(fields[22]) + " " +
-           std::string(strings::trimmed(*boot));
+    PROMTACT_TRY_ASSIGN(const TaskStat task, read_task_stat(proc_folder(pid_)));
+    PROMTACT_TRY_ASSIGN(const std::string boot, read_boot_id());
+    return std::to_string(pid_) + " " + std::to_string(task.start_ticks) + " " + boot;
 }
 
 Result<Usage> Process::usage() const {
     if (exit_) return Error{Errc::not_found, 0, "process " + std::to_string(pid_)};
-    PROMTACT_TRY_ASSIGN(const auto fields, stat_fields(pid_));
-    const auto ticks = static_cast<std::int64_t>(fields[14] + fields[15]);
+    PROMTACT_TRY_ASSIGN(const TaskStat task, read_task_stat(proc_folder(pid_)));
+    const auto ticks = static_cast<std::int64_t>(task.own_ticks);
     return Usage{
-        .resident_bytes = fields[24] * static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE)),
+        .resident_bytes = task.resident_pages * static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE)),
         .cpu = milliseconds(ticks * 1000 / ::sysconf(_SC_CLK_TCK))};
 }
 

@@ -8,11 +8,12 @@
 #include <array>
 #include <map>
 #include <string>
-#include <string_view>
 
 #include <fcntl.h>
 #include <unistd.h>
 
+#include <promtact/base/kernel_text.hpp>
+#include <promtact/base/procfs.hpp>
 #include <promtact/base/unique_fd.hpp>
 
 namespace promtact::process {
@@ -35,12 +36,9 @@ class ThreadStates {
 
   private:
     static bool is_blocked(const UniqueFd& stat) {
-        std::array<char, 64> start{}; // "123 (name) S ...", with a name of at most 15 bytes
-        const ssize_t got = ::pread(stat.get(), start.data(), start.size(), 0);
-        if (got <= 0) return true; // it has gone
-        const std::string_view line(start.data(), static_cast<std::size_t>(got));
-        const char state = line[line.rfind(')') + 2];
-        return state == 'S' || state == 'Z';
+        std::array<char, 1024> line{};
+        const auto thread = parse_task_stat(reread(stat.get(), line)); // empty once it has gone
+        return !thread || thread->state == 'S' || thread->state == 'Z';
     }
 
     std::map<pid_t, UniqueFd> stats_{};

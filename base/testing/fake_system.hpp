@@ -50,6 +50,11 @@ class FakeSystem {
         device("sys/devices/" + disk + "/" + name, name, number, 4096);
         write("sys/devices/" + disk + "/" + name + "/partition", "1\n");
     }
+    /// Creates or updates a path to an NVMe namespace, which has counters but no device number.
+    void hidden_disk(const std::string& name, const std::string& stat) const {
+        write("sys/block/" + name + "/stat", stat);
+        write("sys/class/block/" + name + "/stat", stat);
+    }
     /// `upper` is built on `lower` (a disk or a partition given as disk/partition).
     void stack(const std::string& lower, const std::string& upper) const {
         write("sys/devices/" + lower + "/holders/" + upper, "");

@@ -9,7 +9,6 @@
 #include <chrono>
 #include <cstdint>
 #include <filesystem>
-#include <fstream>
 #include <optional>
 #include <string>
 #include <thread>
@@ -26,6 +25,7 @@
 
 #include <linux/fs.h>
 
+#include <promtact/base/block_counters.hpp>
 #include <promtact/base/loop_device.hpp>
 #include <promtact/base/result.hpp>
 #include <promtact/base/unique_fd.hpp>
@@ -115,19 +115,7 @@ class SmallFilesystem {
         return {};
     }
 
-    struct DeviceCounts {
-        std::uint64_t bytes_written = 0;
-        std::uint64_t flushes = 0;
-    };
-    /// Source: Documentation/block/stat.rst, fields 7 and 16
-    [[nodiscard]] DeviceCounts counts() const {
-        std::ifstream file("/sys/block/" + device_.name() + "/stat");
-        std::vector<std::uint64_t> fields;
-        for (std::uint64_t field = 0; file >> field;)
-            fields.push_back(field);
-        if (fields.size() < 16) return {};
-        return {.bytes_written = fields[6] * 512, .flushes = fields[15]};
-    }
+    [[nodiscard]] BlockCounters counts() const { return *read_block_counters(device_.name()); }
 
   private:
     SmallFilesystem(LoopDevice device, std::filesystem::path mount_point, std::string type)

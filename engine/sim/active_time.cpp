@@ -2,17 +2,14 @@
 // Copyright the Promtact authors
 #include <algorithm>
 #include <array>
-#include <charconv>
-#include <map>
-#include <sstream>
 #include <string>
 #include <vector>
 
 #include <fcntl.h>
 #include <unistd.h>
 
-#include <promtact/base/list_directory.hpp>
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/kernel_text.hpp>
+#include <promtact/base/procfs.hpp>
 #include <promtact/base/unique_fd.hpp>
 
 #include "active_time_internal.hpp"
@@ -21,70 +18,22 @@
 namespace promtact::sim {
 namespace {
 
-struct TaskStat {
-    int id = 0;
-    int parent = 0;
-    char state = 'S';
-    std::int64_t ticks = 0; // with those of its reaped children
-    std::int64_t own_ticks = 0;
-};
-
-/// The processes of /proc, or the threads of /proc/PID/task.
-std::vector<TaskStat> tasks_in(const std::string& folder) {
-    std::vector<TaskStat> tasks;
-    const auto names = list_directory(folder);
-    if (!names) return tasks;
-    for (const std::string& name : *names) {
-        TaskStat task;
-        if (std::from_chars(name.data(), name.data() + name.size(), task.id).ec != std::errc{})
-            continue;
-        const auto text = read_text_file(folder + "/" + name + "/stat", Bytes{4096});
-        if (!text) continue; // it has ended
-        std::istringstream fields(text->substr(text->rfind(')') + 1));
-        fields >> task.state >> task.parent;
-        std::int64_t value = 0;
-        for (int field = 5; field <= 17 && fields >> value; ++field) { // numbered as in proc(5)
-            task.ticks += field >= 14 ? value : 0;
-            if (field == 15) task.own_ticks = task.ticks;
-        }
-        tasks.push_back(task);
-    }
-    return tasks;
-}
-
 struct TreeLoad {
     std::chrono::nanoseconds cpu{};
     bool runnable = false;
 };
 
-std::chrono::nanoseconds clock_tick() {
-    return std::chrono::nanoseconds(1'000'000'000 / ::sysconf(_SC_CLK_TCK));
-}
-
-/// The root, and then its descendants.
-std::vector<TaskStat> process_tree(int root, const std::vector<TaskStat>& processes) {
-    std::multimap<int, TaskStat> by_parent;
-    std::vector<TaskStat> tree;
-    for (const TaskStat& process : processes) {
-        if (process.id == root) {
-            tree.push_back(process);
-        } else {
-            by_parent.emplace(process.parent, process);
-        }
-    }
-    for (std::size_t i = 0; i < tree.size(); ++i) {
-        while (const auto child = by_parent.extract(tree[i].id))
-            tree.push_back(child.mapped());
-    }
-    return tree;
+std::chrono::nanoseconds time_of_ticks(std::uint64_t ticks) {
+    return static_cast<std::int64_t>(ticks) *
+           std::chrono::nanoseconds(1'000'000'000 / ::sysconf(_SC_CLK_TCK));
 }
 
 TreeLoad load_of(int root, bool with_root) {
-    const std::vector<TaskStat> tree = process_tree(root, tasks_in("/proc"));
+    const std::vector<TaskStat> tree = process_tree(root, read_tasks());
     TreeLoad load;
     for (std::size_t i = with_root ? 0 : 1; i < tree.size(); ++i) {
-        load.cpu += tree[i].ticks * clock_tick();
-        for (const TaskStat& thread : tasks_in("/proc/" + std::to_string(tree[i].id) + "/task"))
+        load.cpu += time_of_ticks(tree[i].own_ticks + tree[i].children_ticks);
+        for (const TaskStat& thread : read_tasks(proc_folder(tree[i].id) + "/task"))
             load.runnable = load.runnable || thread.state == 'R' || thread.state == 'D';
     }
     return load;
@@ -114,11 +63,12 @@ std::chrono::nanoseconds ActiveTime::elapsed() {
 }
 
 std::vector<std::chrono::nanoseconds> descendants_cpu_time(const std::vector<int>& processes) {
-    const std::vector<TaskStat> all = tasks_in("/proc");
+    const std::vector<TaskStat> all = read_tasks();
     std::vector<std::chrono::nanoseconds> times(processes.size());
     for (std::size_t i = 0; i < processes.size(); ++i) {
         for (const TaskStat& one : process_tree(processes[i], all))
-            times[i] += (one.ticks - (one.id == processes[i] ? one.own_ticks : 0)) * clock_tick();
+            times[i] +=
+                time_of_ticks(one.children_ticks + (one.id == processes[i] ? 0 : one.own_ticks));
     }
     return times;
 }
@@ -126,12 +76,7 @@ std::vector<std::chrono::nanoseconds> descendants_cpu_time(const std::vector<int
 std::chrono::nanoseconds run_queue_time() noexcept {
     const UniqueFd file(::open("/proc/self/schedstat", O_RDONLY | O_CLOEXEC));
     std::array<char, 128> text{};
-    if (!file || ::read(file.get(), text.data(), text.size() - 1) <= 0) return {};
-    const char* end = text.data() + text.size();
-    const char* space = std::find<const char*>(text.data(), end, ' ');
-    std::int64_t waited = 0;
-    if (space != end) std::from_chars(space + 1, end, waited);
-    return std::chrono::nanoseconds(waited);
+    return std::chrono::nanoseconds(number_in_column(reread(file.get(), text), 1).value_or(0));
 }
 
 } // namespace promtact::sim

@@ -6,9 +6,9 @@
 #include <iterator>
 #include <sstream>
 
+#include <promtact/base/kernel_text.hpp>
 #include <promtact/base/list_directory.hpp>
 
-#include "framework/host/host_text_internal.hpp"
 #include "hardware_health/readings_internal.hpp"
 
 namespace promtact::gates::hardware_health {
@@ -62,7 +62,7 @@ std::optional<Array> read_md_array(const std::string& device, const SystemRoots&
     if (file_kind(folder) == FileKind::absent) return std::nullopt;
     Array array{
         .name = device,
-        .action = read_fact(folder / "sync_action").value_or(""),
+        .action = read_trimmed(folder / "sync_action").value_or(""),
         .inspect = "mdadm --detail /dev/" + device};
     if (const auto degraded = read_number(folder / "degraded")) {
         array.missing = *degraded;
@@ -75,10 +75,10 @@ std::optional<Array> read_md_array(const std::string& device, const SystemRoots&
         }
     }
     // The state is `broken` only while no write is pending, so the disks are counted too.
-    const std::optional<std::string> state = read_fact(folder / "array_state");
+    const std::string state = read_trimmed(folder / "array_state").value_or("");
     array.broken = state == "broken" || state == "readonly" ||
                    !survives(
-                       read_fact(folder / "level").value_or(""),
+                       read_trimmed(folder / "level").value_or(""),
                        read_number(folder / "raid_disks").value_or(UINT64_MAX), array.missing);
     return array;
 }
@@ -93,7 +93,7 @@ void read_btrfs(const std::string& device, const SystemRoots& roots, Hardware& h
         for (const std::string& member : members) {
             const std::filesystem::path folder = all / id / "devinfo" / member;
             array.missing += read_number(folder / "missing").value_or(0);
-            std::istringstream lines(read_fact(folder / "error_stats").value_or(""));
+            std::istringstream lines(read_trimmed(folder / "error_stats").value_or(""));
             std::string kind;
             for (std::uint64_t count = 0; lines >> kind >> count;) {
                 hardware.filesystem_errors = hardware.filesystem_errors.value_or(0) + count;

@@ -9,9 +9,9 @@
 
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/json_reader.hpp>
+#include <promtact/base/kernel_text.hpp>
 #include <promtact/base/process.hpp>
 
-#include "framework/host/host_text_internal.hpp"
 #include "hardware_health/drives_internal.hpp"
 
 namespace promtact::gates::hardware_health {
@@ -86,8 +86,9 @@ DriveReport ask_scsi(
     if (!program) return Unread{Cause::needs_smartctl, "smartctl is not installed"};
     if (::geteuid() != 0 || !shows_in_dev(drive)) return root_only(drive.name);
     // Any command would resume a disk that the kernel has suspended.
-    if (read_fact(folder / "power/runtime_status") == "suspended") return sleeping(drive.name);
-    if (const auto state = read_fact(folder / "state"); state && state != "running")
+    if (read_trimmed(folder / "power/runtime_status").value_or("") == "suspended")
+        return sleeping(drive.name);
+    if (const auto state = read_trimmed(folder / "state"); state && *state != "running")
         return Unread{Cause::error, drive.name + " is " + *state};
     return run_smartctl(*program, drive.name, vendor, deadline);
 }
@@ -151,7 +152,7 @@ DriveReport read_drive_report(
     const BlockDeviceFacts& drive, std::chrono::steady_clock::time_point deadline,
     const SystemRoots& roots) {
     const std::filesystem::path folder = roots.sys + "/block/" + drive.name + "/device";
-    const std::string vendor = read_fact(folder / "vendor").value_or("");
+    const std::string vendor = read_trimmed(folder / "vendor").value_or("");
     const Unread no_health{Cause::virtual_disk, drive.name + " does not report its health"};
     if (!nvme::is_drive(drive) && !drive.name.starts_with("sd")) return no_health;
     // A hypervisor may pass on the report of a real drive, so a virtual disk is asked too.

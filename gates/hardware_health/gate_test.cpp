@@ -412,10 +412,7 @@ TEST_F(SavedServer, ACacheBehindWriteThroughIsFound) {
 }
 
 TEST_F(SavedServer, TheLoadOfAMultipathNvmeDriveIsThatOfItsPaths) {
-    const auto path = [&](const std::string& stat) {
-        system_.write("sys/block/nvme7c1n9/stat", stat);
-        system_.write("sys/class/block/nvme7c1n9/stat", stat);
-    };
+    const auto path = [&](const std::string& stat) { system_.hidden_disk("nvme7c1n9", stat); };
     path("0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0");
     const auto meter = disk_users::load_meter(device("nvme7n9"), system_.roots());
     EXPECT_FALSE(meter().synced);

@@ -13,9 +13,9 @@
 #include <net/route.h>
 #include <netinet/in.h>
 
+#include <promtact/base/kernel_text.hpp>
 #include <promtact/base/list_directory.hpp>
 
-#include "framework/host/host_text_internal.hpp"
 #include "hardware_health/links_internal.hpp"
 
 namespace promtact::gates::hardware_health {
@@ -130,8 +130,8 @@ interfaces_to(std::span<const peer::Address> peers, const SystemRoots& roots) {
 
 // A bond that does not monitor its members says `up` of all of them.
 bool is_dead_member(const std::filesystem::path& folder) {
-    const auto status = read_fact(folder / "bonding_slave/mii_status");
-    return status && (status == "down" || read_number(folder / "carrier") != 1U);
+    const auto status = read_trimmed(folder / "bonding_slave/mii_status");
+    return status && (*status == "down" || read_number(folder / "carrier") != 1U);
 }
 
 } // namespace
@@ -160,7 +160,8 @@ std::vector<Link> read_links(std::span<const peer::Address> peers, const SystemR
         if (is_dead_member(folder)) {
             links.push_back({.name = name, .dead = true});
         } else if (megabits > 0) {
-            links.push_back({name, megabits, read_fact(folder / "duplex") == "half"});
+            links.push_back(
+                {name, megabits, read_trimmed(folder / "duplex").value_or("") == "half"});
         }
     }
     return links;

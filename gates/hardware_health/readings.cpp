@@ -5,11 +5,12 @@
 #include <algorithm>
 #include <chrono>
 
+#include <promtact/base/block_counters.hpp>
 #include <promtact/base/disk_watch.hpp>
+#include <promtact/base/kernel_text.hpp>
 #include <promtact/base/list_directory.hpp>
 
 #include "framework/host/disk_users_internal.hpp"
-#include "framework/host/host_text_internal.hpp"
 #include "hardware_health/readings_internal.hpp"
 
 namespace promtact::gates::hardware_health {
@@ -40,9 +41,7 @@ bool may_be_mapped_array(const BlockDeviceFacts& device) {
 
 Hardware read_hardware(const StorageStack& stack, const SystemRoots& roots) {
     Hardware hardware{.filesystem = stack.mount.filesystem};
-    const std::string memory = read_fact(roots.proc + "/meminfo").value_or("");
-    hardware.corrupted_memory_kib =
-        number_in_column(line_value(memory, "HardwareCorrupted", ':').value_or(""), 0);
+    hardware.corrupted_memory_kib = read_keyed_number(roots.proc + "/meminfo", "HardwareCorrupted");
     if (!stack.device) return hardware;
     const std::string& top = stack.device->name;
     hardware.device = top;

@@ -7,31 +7,27 @@
 #include <thread>
 
 #include <fcntl.h>
-#include <sched.h>
 #include <sys/file.h>
 #include <sys/mman.h>
 #include <sys/resource.h>
 
 #include <promtact/base/atomic_file.hpp>
 #include <promtact/base/control_groups.hpp>
+#include <promtact/base/cores.hpp>
 #include <promtact/base/job_limits.hpp>
+#include <promtact/base/kernel_text.hpp>
+#include <promtact/base/procfs.hpp>
 #include <promtact/base/scratch_file.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/gates/resource_limits.hpp>
 
-#include "framework/host/host_text_internal.hpp"
 #include "host_health/readings_internal.hpp"
 
 namespace promtact::gates::host_health {
 namespace {
 
 std::string value_of(const std::string& file, std::string_view key) {
-    return line_value(read_fact(file).value_or(""), key, ' ').value_or("");
-}
-
-Reading number_of(const std::string& file, std::string_view key, std::uint64_t unit = 1) {
-    const Reading number = number_in_column(value_of(file, key), 0);
-    return number ? Reading{*number * unit} : std::nullopt;
+    return line_value(read_trimmed(file).value_or(""), key, ' ').value_or("");
 }
 
 std::string io_limit(const ControlGroups& groups, const std::vector<DeviceNumber>& disks) {
@@ -68,23 +64,18 @@ rlimit resource_limit(decltype(RLIMIT_AS) resource) {
     return limit;
 }
 
-std::uint64_t usable_cpus() {
-    cpu_set_t set{};
-    if (::sched_getaffinity(0, sizeof set, &set) != 0) return std::thread::hardware_concurrency();
-    return static_cast<std::uint64_t>(CPU_COUNT(&set));
-}
-
 } // namespace
 
 Settings read_settings(const std::vector<DeviceNumber>& disks, const SystemRoots& roots) {
     const ControlGroups groups = ControlGroups::read(roots).value_or({});
     const auto word = [&](const char* path) {
-        return chosen_word(read_fact(roots.sys + path).value_or(""));
+        return chosen_word(read_trimmed(roots.sys + path).value_or(""));
     };
+    const Reading swap_kib = read_keyed_number(roots.proc + "/meminfo", "SwapTotal");
     return {
         .cpu_quota_ppm = groups.cpu_quota_ppm().value_or(unlimited),
         .memory_bytes = available_memory(roots),
-        .swap_bytes = number_of(roots.proc + "/meminfo", "SwapTotal:", 1024),
+        .swap_bytes = swap_kib ? Reading{*swap_kib * 1024} : std::nullopt,
         .swappiness = read_number(roots.proc + "/sys/vm/swappiness"),
         .io_limit = io_limit(groups, disks),
         .clock_source = word("/devices/system/clocksource/clocksource0/current_clocksource"),
@@ -93,20 +84,12 @@ Settings read_settings(const std::vector<DeviceNumber>& disks, const SystemRoots
 }
 
 Counters read_counters(const SystemRoots& roots) {
-    Counters counters{.swapped_in_pages = number_of(roots.proc + "/vmstat", "pswpin")};
-    const auto add = [](Reading& total, Reading more) {
-        if (more) total = total.value_or(0) + *more;
-    };
-    // user nice system idle iowait irq softirq steal
-    const std::string cpu = value_of(roots.proc + "/stat", "cpu");
-    counters.steal_ticks = number_in_column(cpu, 7);
-    for (const std::size_t column : {0U, 1U, 2U, 5U, 6U, 7U})
-        add(counters.running_ticks, number_in_column(cpu, column));
-    const ControlGroups groups = ControlGroups::read(roots).value_or({});
-    for (const std::string& group : groups.lineage(""))
-        add(counters.throttled_ns, number_of(group + "/cpu.stat", "throttled_usec", 1000));
-    for (const std::string& group : groups.lineage("cpu"))
-        add(counters.throttled_ns, number_of(group + "/cpu.stat", "throttled_time"));
+    Counters counters{.swapped_in_pages = read_keyed_number(roots.proc + "/vmstat", "pswpin")};
+    if (const auto cpus = read_cpu_times("cpu", roots)) {
+        counters.steal_ticks = cpus->steal;
+        counters.running_ticks = cpus->busy();
+    }
+    counters.throttled_ns = ControlGroups::read(roots).value_or({}).throttled_ns();
     const std::string pressure = value_of(roots.proc + "/pressure/memory", "some");
     counters.memory_stall_us = parse_number(pressure.substr(pressure.rfind('=') + 1));
     return counters;
@@ -115,7 +98,7 @@ Counters read_counters(const SystemRoots& roots) {
 Limits read_limits(const std::filesystem::path& directory) {
     return {
         .room = volume_room(directory),
-        .cpus = usable_cpus(),
+        .cpus = usable_cores(std::thread::hardware_concurrency()),
         .descriptors = resource_limit(RLIMIT_NOFILE).rlim_max, // servers raise the soft limit
         .tasks = available_tasks(tasks_advised),
         .file_bytes = resource_limit(RLIMIT_FSIZE).rlim_cur,

@@ -2,10 +2,9 @@
 // Copyright the Promtact authors
 //
 // Source: the kernel's ABI/testing/sysfs-class-net.
+#include <promtact/base/kernel_text.hpp>
 #include <promtact/base/list_directory.hpp>
 #include <promtact/gates/gate.hpp>
-
-#include "framework/host/host_text_internal.hpp"
 
 namespace promtact::gates {
 

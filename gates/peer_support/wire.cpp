@@ -7,7 +7,7 @@
 #include <sys/random.h>
 
 #include <promtact/base/bytes.hpp>
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/procfs.hpp>
 #include <promtact/base/sha256.hpp>
 #include <promtact/base/text.hpp>
 
@@ -84,7 +84,8 @@ std::uint64_t digest_of(std::string_view text) {
 }
 
 std::uint64_t boot_id() {
-    return digest_of(read_text_file("/proc/sys/kernel/random/boot_id", Bytes{256}).value_or({}));
+    const Result<std::string> id = read_boot_id();
+    return digest_of(id ? *id + "\n" : ""); // stored ledgers have the digest of the whole line
 }
 
 std::uint64_t wall_clock_ns() {

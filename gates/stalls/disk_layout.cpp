@@ -3,12 +3,11 @@
 #include <algorithm>
 #include <sstream>
 
+#include <promtact/base/block_counters.hpp>
 #include <promtact/base/list_directory.hpp>
-#include <promtact/base/read_file.hpp>
 #include <promtact/base/text.hpp>
 
 #include "disk_layout_internal.hpp"
-#include "framework/host/host_text_internal.hpp"
 
 namespace promtact::gates::stalls {
 namespace {
@@ -46,8 +45,7 @@ void DiskLayout::join(DeviceNumber one, DeviceNumber other) {
 
 // nvme0c1n2 is the path to nvme0n2 through controller 1. Only /proc/diskstats has its number.
 void DiskLayout::add_paths() {
-    std::istringstream lines(
-        read_text_file(roots_.proc + "/diskstats", Bytes{8U << 20}).value_or(""));
+    std::istringstream lines(read_kernel_file(roots_.proc + "/diskstats").value_or(""));
     DeviceNumber number;
     for (std::string path, rest; lines >> number.major >> number.minor >> path;
          std::getline(lines, rest)) {
@@ -57,7 +55,6 @@ void DiskLayout::add_paths() {
         const auto head = find_block_device(path.substr(0, from) + path.substr(to), roots_);
         if (!head) continue;
         namespaces_[number] = head->number;
-        paths_[head->name].insert(path);
         join(number, head->number);
     }
 }
@@ -98,20 +95,15 @@ DeviceNumber DiskLayout::visible(DeviceNumber disk) const {
 }
 
 // Reads are left out, because a mirror sends each to only one member.
-// Source: Documentation/block/stat.rst
 void DiskLayout::poll(std::uint64_t now_ns) {
     for (auto& [disk, readings] : readings_) {
-        Reading now{.at_ns = now_ns};
-        for (const std::string& path : paths_.contains(disk) ? paths_[disk] : Names{disk}) {
-            const std::string line =
-                read_fact(roots_.sys + "/block/" + path + "/stat").value_or("");
-            const auto field = [&](std::size_t at) {
-                return number_in_column(line, at).value_or(0);
-            };
-            now.write_ns += (field(7) + field(16)) * 1'000'000;
-            now.completed += field(0) + field(4) + field(11) + field(15);
-            now.busy = now.busy || field(8) > 0;
-        }
+        BlockMeter& meter = meters_.try_emplace(disk, disk, roots_).first->second;
+        const BlockCounters counted = meter.read().value_or({});
+        Reading now{
+            .at_ns = now_ns,
+            .write_ns = (counted.write_ms + counted.flush_ms) * 1'000'000,
+            .completed = counted.completed(),
+            .busy = counted.in_flight > 0};
         const Reading last = readings.empty() ? Reading{} : readings.back();
         if (last.busy && now.busy && last.completed == now.completed)
             now.stuck_ns = last.stuck_ns + now_ns - last.at_ns;

@@ -12,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include <promtact/base/block_counters.hpp>
 #include <promtact/base/block_device.hpp>
 
 #include "ledger_internal.hpp"
@@ -57,9 +58,9 @@ class DiskLayout {
     Names used_{};
     std::map<DeviceNumber, DeviceNumber> stacks_{};
     std::map<DeviceNumber, DeviceNumber> namespaces_{}; // by path
-    std::map<std::string, Names> paths_{};              // by namespace
     std::vector<Array> arrays_{};
     std::map<std::string, std::deque<Reading>> readings_{};
+    std::map<std::string, BlockMeter> meters_{};
 };
 
 } // namespace promtact::gates::stalls

@@ -7,7 +7,6 @@
 #include <gtest/gtest.h>
 
 #include "disk_layout_internal.hpp"
-#include "statistics_internal.hpp"
 #include "temporary_directory.hpp"
 
 namespace promtact::gates::stalls::disk_layout_test {
@@ -40,7 +39,7 @@ struct DiskNames : ::testing::Test {
 
     void wrote(const std::string& disk, int ms, int in_flight = 0) const {
         put("block/" + disk + "/stat",
-            "0 0 0 0 1 0 0 " + std::to_string(ms) + " " + std::to_string(in_flight));
+            "0 0 0 0 1 0 0 " + std::to_string(ms) + " " + std::to_string(in_flight) + " 0 0");
     }
 
     [[nodiscard]] DiskLayout layout_of(const std::string& used) const {
@@ -94,6 +93,10 @@ TEST_F(DiskNames, APartitionBesideAnArrayIsNoPartOfIt) {
 
 TEST_F(DiskNames, ThePathsOfAnNvmeNamespaceAreThatNamespace) {
     add("nvme1n2");
+    for (const char* path : {"nvme1c0n2", "nvme1c13n2"}) {
+        add(path);
+        wrote(path, 0);
+    }
     add("md1", {"nvme1n2", "sdb2"});
     put("diskstats", " 259 0 nvme1c0n2 1 2\n 8 0 sda 1 2\n 259 2 nvme1c13n2 1 2");
     DiskLayout layout = layout_of("md1");
@@ -104,17 +107,6 @@ TEST_F(DiskNames, ThePathsOfAnNvmeNamespaceAreThatNamespace) {
     }
     wrote("nvme1c13n2", 900);
     EXPECT_EQ(name(layout, "sdb"), "nvme1n2");
-}
-
-TEST_F(DiskNames, TheCountersOfAnNvmeNamespaceAreThoseOfItsPaths) {
-    for (const char* disk : {"nvme1n2", "nvme1c0n2", "nvme1c13n2", "nvme2n1"})
-        add(disk);
-    wrote("nvme1n2", 0);
-    wrote("nvme1c0n2", 5, 1);
-    wrote("nvme1c13n2", 900, 2);
-    wrote("nvme2n1", 7);
-    EXPECT_EQ(read_block_stat("nvme1n2", roots), (BlockStat{0, 0, 0, 0, 2, 0, 0, 905, 3}));
-    EXPECT_EQ(read_block_stat("nvme2n1", roots), (BlockStat{0, 0, 0, 0, 1, 0, 0, 7}));
 }
 
 } // namespace

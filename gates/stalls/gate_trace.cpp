@@ -5,11 +5,11 @@
 #include <unistd.h>
 
 #include <promtact/base/control_groups.hpp>
+#include <promtact/base/kernel_text.hpp>
 #include <promtact/base/unique_fd.hpp>
 #include <promtact/gates/bulk_io.hpp>
 #include <promtact/gates/storage_stack.hpp>
 
-#include "framework/host/host_text_internal.hpp"
 #include "framework/record/snapshot_check_internal.hpp"
 #include "gate_trace_internal.hpp"
 #include "observer_internal.hpp"

@@ -4,9 +4,9 @@
 #include <charconv>
 
 #include <promtact/base/base64.hpp>
+#include <promtact/base/kernel_text.hpp>
 #include <promtact/base/text.hpp>
 
-#include "framework/host/host_text_internal.hpp"
 #include "http_probe_internal.hpp"
 #include "peer_support/socket_internal.hpp"
 

@@ -9,9 +9,10 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
+#include <promtact/base/kernel_text.hpp>
+#include <promtact/base/procfs.hpp>
 #include <promtact/harness/word.hpp>
 
-#include "framework/host/host_text_internal.hpp"
 #include "probe_account_internal.hpp"
 
 namespace promtact::gates::stalls {
@@ -20,8 +21,7 @@ namespace {
 constexpr gid_t no_group = 65534;
 
 std::optional<std::uint64_t> effective_user_of(std::uint32_t pid) {
-    std::string status = read_fact("/proc/" + std::to_string(pid) + "/status").value_or("");
-    std::ranges::replace(status, '\t', ' ');
+    const std::string status = read_kernel_file(proc_folder(pid) + "/status").value_or("");
     return number_in_column(line_value(status, "Uid", ':').value_or(""), 1);
 }
 

@@ -2,61 +2,45 @@
 // Copyright the Promtact authors
 #include <algorithm>
 #include <filesystem>
-#include <map>
 #include <sstream>
 
 #include <unistd.h>
 
 #include <promtact/base/control_groups.hpp>
+#include <promtact/base/kernel_text.hpp>
 #include <promtact/base/list_directory.hpp>
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/procfs.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/harness/word.hpp>
 
-#include "framework/host/host_text_internal.hpp"
 #include "selection_internal.hpp"
 
 namespace promtact::gates::stalls {
 namespace {
 
-// Columns of /proc/PID/stat after the command. Source: proc_pid_stat(5)
-constexpr std::size_t parent_column = 1;
-constexpr std::size_t terminal_column = 4;
-constexpr std::size_t user_time_column = 11;
-constexpr std::size_t system_time_column = 12;
-constexpr std::size_t start_column = 19;
-
-std::optional<std::uint64_t> stat_column(std::uint32_t pid, std::size_t column) {
-    const std::string line = read_fact("/proc/" + std::to_string(pid) + "/stat").value_or("");
-    const std::size_t end = line.rfind(") ");
-    return end == std::string::npos ? std::nullopt : number_in_column(line.substr(end + 2), column);
+// All is 0 for a process that has ended.
+TaskStat stat_of(std::uint32_t pid) {
+    return read_task_stat(proc_folder(pid)).value_or({});
 }
 
 Processes descendants_of(std::uint32_t root) {
-    std::map<std::uint64_t, Processes> children;
-    for (const std::string& name : list_directory("/proc").value_or({})) {
-        const auto pid = static_cast<std::uint32_t>(parse_number(name).value_or(0));
-        if (const auto parent = stat_column(pid, parent_column)) children[*parent].insert(pid);
-    }
     Processes found;
-    for (Processes next{root}; !next.empty();) {
-        const std::uint32_t pid = next.extract(next.begin()).value();
-        if (found.insert(pid).second) next.merge(children[pid]);
-    }
+    for (const TaskStat& process : process_tree(static_cast<int>(root), read_tasks()))
+        found.insert(static_cast<std::uint32_t>(process.id));
     return found;
 }
 
 bool descends_from(std::uint32_t pid, std::uint32_t ancestor) {
     constexpr int depth_max = 256;
     for (int depth = 0; depth < depth_max && pid != 0 && pid != ancestor; ++depth)
-        pid = static_cast<std::uint32_t>(stat_column(pid, parent_column).value_or(0));
+        pid = static_cast<std::uint32_t>(stat_of(pid).parent);
     return pid == ancestor;
 }
 
 // A pod's server does not descend from its oldest process, but it has a socket and no terminal.
 bool may_serve(std::uint32_t pid) {
-    if (stat_column(pid, terminal_column).value_or(0) != 0) return false;
-    const std::filesystem::path folder = "/proc/" + std::to_string(pid) + "/fd";
+    if (stat_of(pid).terminal != 0) return false;
+    const std::filesystem::path folder = proc_folder(pid) + "/fd";
     const auto names = list_directory(folder);
     return !names || std::ranges::any_of(*names, [&](const std::string& name) {
         std::error_code gone;
@@ -82,8 +66,7 @@ std::vector<std::filesystem::path> groups_below(const std::string& top, const En
 Processes members_of(const std::string& cgroup) {
     Processes found;
     for (const auto& group : groups_below(cgroup, [](const auto&) { return true; })) {
-        std::istringstream lines(
-            read_text_file(group / "cgroup.procs", Bytes{32U << 20}).value_or(""));
+        std::istringstream lines(read_kernel_file(group / "cgroup.procs").value_or(""));
         for (std::uint32_t pid = 0; lines >> pid;)
             if (pid != 0) found.insert(pid);
     }
@@ -190,7 +173,7 @@ Result<std::string> cgroup_named(const std::string& name) {
 
 Result<DiskUser> find_process(std::uint32_t pid) {
     const std::string number = std::to_string(pid);
-    const std::string status = read_fact("/proc/" + number + "/status").value_or("");
+    const std::string status = read_trimmed("/proc/" + number + "/status").value_or("");
     const auto field = [&](const char* key) { return line_value(status, key, ':').value_or(""); };
     if (status.empty() || (field("State").starts_with('Z') && field("Threads") == "1"))
         return Error{Errc::not_found, 0, "--pid: process " + number};
@@ -204,47 +187,41 @@ Result<DiskUser> find_process(std::uint32_t pid) {
 std::optional<DiskUser> oldest_of(const Processes& processes) {
     std::set<std::pair<std::uint64_t, std::uint32_t>> by_start;
     for (const std::uint32_t pid : processes)
-        if (const auto start = stat_column(pid, start_column)) by_start.emplace(*start, pid);
+        if (const auto task = read_task_stat(proc_folder(pid)))
+            by_start.emplace(task->start_ticks, pid);
     for (const auto& [start, pid] : by_start)
         if (const Result<DiskUser> found = find_process(pid)) return *found;
     return std::nullopt;
 }
 
 bool is_young(std::uint32_t pid) {
-    const std::string uptime = read_fact("/proc/uptime").value_or("");
+    const std::string uptime = read_trimmed("/proc/uptime").value_or("");
     const auto ticks = static_cast<std::uint64_t>(::sysconf(_SC_CLK_TCK));
     return parse_number(uptime.substr(0, uptime.find('.'))).value_or(UINT64_MAX) <
-           stat_column(pid, start_column).value_or(0) / ticks + 60;
+           stat_of(pid).start_ticks / ticks + 60;
 }
 
 Threads read_threads(const Processes& processes) {
     const std::uint64_t tick_ns = second_ns / static_cast<std::uint64_t>(::sysconf(_SC_CLK_TCK));
     Threads threads;
     for (const std::uint32_t pid : processes) {
-        const std::string tasks = "/proc/" + std::to_string(pid) + "/task/";
-        for (const std::string& id : list_directory(tasks).value_or({})) {
-            const std::string line = read_fact(tasks + id + "/stat").value_or("");
-            const std::size_t from = line.find('(') + 1;
-            const std::size_t to = line.rfind(") ");
-            if (to == std::string::npos) continue;
-            const std::string columns = line.substr(to + 2);
-            const std::string scheduled = read_fact(tasks + id + "/schedstat").value_or("");
-            threads[static_cast<std::uint32_t>(parse_number(id).value_or(0))] = {
-                .name = harness::printable(line.substr(from, to - from)),
-                .ran_ns = tick_ns * (number_in_column(columns, user_time_column).value_or(0) +
-                                     number_in_column(columns, system_time_column).value_or(0)),
+        const std::string tasks = proc_folder(pid) + "/task/";
+        for (const TaskStat& thread : read_tasks(tasks)) {
+            const std::string scheduled =
+                read_kernel_file(tasks + std::to_string(thread.id) + "/schedstat").value_or("");
+            threads[static_cast<std::uint32_t>(thread.id)] = {
+                .name = harness::printable(thread.name),
+                .ran_ns = tick_ns * thread.own_ticks,
                 .runnable_ns = number_in_column(scheduled, 1).value_or(0),
-                .blocked = columns.find_first_of("DTt") == 0};
+                .blocked = thread.state == 'D' || thread.state == 'T' || thread.state == 't'};
         }
     }
     return threads;
 }
 
 std::optional<ThreadOwner> Selection::owner_of(std::uint32_t thread) const {
-    const std::string status =
-        read_fact("/proc/" + std::to_string(thread) + "/status").value_or("");
-    const auto pid = static_cast<std::uint32_t>(
-        parse_number(line_value(status, "Tgid", ':').value_or("")).value_or(0));
+    const auto pid =
+        static_cast<std::uint32_t>(thread_status(static_cast<int>(thread), "Tgid").value_or(0));
     const bool visitor = !cgroup.empty() && !descends_from(pid, main.pid) && !may_serve(pid);
     // Last, because a process that has ended meanwhile looks like a visitor.
     const Result<DiskUser> process = find_process(pid);

@@ -5,23 +5,19 @@
 
 #include <sys/stat.h>
 
+#include <promtact/base/block_counters.hpp>
 #include <promtact/base/control_groups.hpp>
-#include <promtact/base/disk_watch.hpp>
+#include <promtact/base/kernel_text.hpp>
 #include <promtact/base/list_directory.hpp>
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/procfs.hpp>
 
-#include "framework/host/host_text_internal.hpp"
 #include "statistics_internal.hpp"
 
 namespace promtact::gates::stalls {
 namespace {
 
-std::string proc_of(std::uint32_t pid) {
-    return "/proc/" + std::to_string(pid);
-}
-
 std::string text_of(const std::string& path) {
-    return read_fact(path).value_or("");
+    return read_trimmed(path).value_or("");
 }
 
 // The digits that follow the first `key`; 0 without them.
@@ -32,28 +28,17 @@ std::uint64_t number_after(std::string_view text, std::string_view key) {
     return parse_number(text.substr(0, text.find_first_not_of("0123456789"))).value_or(0);
 }
 
-std::uint64_t read_throttled_ns(std::uint32_t pid) {
-    const auto groups = ControlGroups::read_of(pid);
-    if (!groups) return 0;
-    std::uint64_t ns = 0;
-    for (const std::string& group : groups->lineage(""))
-        ns += 1000 * number_after(text_of(group + "/cpu.stat"), "throttled_usec ");
-    for (const std::string& group : groups->lineage("cpu"))
-        ns += number_after(text_of(group + "/cpu.stat"), "throttled_time ");
-    return ns;
-}
-
 DiskCounters read_disk(std::uint32_t pid, const BlockDeviceFacts& disk) {
-    const BlockStat stat = read_block_stat(disk.name);
+    const BlockCounters counted = read_block_counters(disk.name).value_or({});
     return {
         .name = disk.name,
-        .requests = stat[0] + stat[4],
-        .bytes = (stat[2] + stat[6]) * 512,
-        .writes = stat[4],
-        .written_bytes = stat[6] * 512,
-        .write_ns = stat[7] * 1'000'000,
-        .discard_ns = stat[14] * 1'000'000,
-        .busy_ns = stat[9] * 1'000'000,
+        .requests = counted.reads + counted.writes,
+        .bytes = counted.read_bytes + counted.write_bytes,
+        .writes = counted.writes,
+        .written_bytes = counted.write_bytes,
+        .write_ns = counted.write_ms * 1'000'000,
+        .discard_ns = counted.discard_ms * 1'000'000,
+        .busy_ns = counted.busy_ms * 1'000'000,
         .limits = read_io_limits(pid, disk.number)};
 }
 
@@ -66,16 +51,6 @@ Result<BlockDeviceFacts> device_of(const Mount& mount) {
 }
 
 } // namespace
-
-BlockStat read_block_stat(const std::string& disk, const SystemRoots& roots) {
-    BlockStat sums{};
-    for (const std::string& path : counting_disks(disk, roots)) {
-        const std::string line = text_of(roots.sys + "/class/block/" + path + "/stat");
-        for (std::size_t column = 0; column < sums.size(); ++column)
-            sums[column] += number_in_column(line, column).value_or(0);
-    }
-    return sums;
-}
 
 IoLimits read_io_limits(std::uint32_t pid, DeviceNumber disk) {
     IoLimits limits;
@@ -118,39 +93,39 @@ std::string read_cpu_limit(std::uint32_t pid) {
 
 Statistics read_statistics(std::uint32_t pid, const std::vector<BlockDeviceFacts>& disks) {
     Statistics read{
-        .throttled_ns = read_throttled_ns(pid),
+        .throttled_ns = ControlGroups::read_of(pid).value_or({}).throttled_ns().value_or(0),
         .io_pressure_ns = 1000 * number_after(text_of("/proc/pressure/io"), "total=")};
-    const std::string threads = proc_of(pid) + "/task/";
+    const std::string threads = proc_folder(pid) + "/task/";
     for (const std::string& thread : list_directory(threads).value_or({})) {
         read.cpu_wait_ns[thread] =
             number_in_column(text_of(threads + thread + "/schedstat"), 1).value_or(0);
     }
-    if (const auto io = read_fact(proc_of(pid) + "/io"))
-        read.own_bytes = number_after(*io, "read_bytes: ") + number_after(*io, "write_bytes: ");
+    if (const auto io = read_trimmed(proc_folder(pid) + "/io"))
+        read.own_bytes = keyed_number(*io, "read_bytes").value_or(0) +
+                         keyed_number(*io, "write_bytes").value_or(0);
     for (const BlockDeviceFacts& disk : disks)
         read.disks.push_back(read_disk(pid, disk));
     return read;
 }
 
 bool is_stopped(std::uint32_t pid) {
-    const std::string status = text_of(proc_of(pid) + "/status");
-    return line_value(status, "State", ':').value_or("").starts_with('T');
+    return thread_state(static_cast<int>(pid)) == 'T';
 }
 
 OpenFiles read_open_files(std::uint32_t pid) {
-    const std::string proc = proc_of(pid);
+    const std::string proc = proc_folder(pid);
     const auto descriptors = list_directory(proc + "/fd");
     if (!descriptors) return {};
     OpenFiles files{.visible = true};
     std::vector<Mount> mounts =
-        parse_mounts(read_text_file(proc + "/mountinfo", Bytes{8U << 20}).value_or(""))
-            .value_or({});
+        parse_mounts(read_kernel_file(proc + "/mountinfo").value_or("")).value_or({});
     for (const std::string& fd : *descriptors) {
         std::error_code closed;
         const std::string target = std::filesystem::read_symlink(proc + "/fd/" + fd, closed);
         if (!target.starts_with('/')) continue;
         const std::string facts = text_of(proc + "/fdinfo/" + fd);
-        const auto mount = std::ranges::find(mounts, number_after(facts, "mnt_id:\t"), &Mount::id);
+        const auto mount =
+            std::ranges::find(mounts, keyed_number(facts, "mnt_id").value_or(0), &Mount::id);
         const bool read_only = line_value(facts, "flags", ':').value_or("0").ends_with('0');
         if (read_only || mount == mounts.end()) continue;
         if (const auto found = device_of(*mount)) files.devices.push_back(*found);

@@ -4,7 +4,6 @@
 // What /proc and /sys tell any user about a process and its disks.
 #pragma once
 
-#include <array>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -50,11 +49,6 @@ struct Statistics {
 /// Requires: both are of the same disks, and `after` is later
 std::optional<Stall>
 estimate(const Statistics& before, const Statistics& after, std::uint64_t slow_ns);
-
-/// The columns of a disk's `stat`, summed over its NVMe paths if it has any, because the kernel
-/// counts requests there. What cannot be read is 0.
-using BlockStat = std::array<std::uint64_t, 17>;
-BlockStat read_block_stat(const std::string& disk, const SystemRoots& roots = {});
 
 /// What cannot be read is 0. Leaves at_ns to the caller.
 Statistics read_statistics(std::uint32_t pid, const std::vector<BlockDeviceFacts>& disks);

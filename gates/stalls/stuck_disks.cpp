@@ -3,18 +3,17 @@
 #include <algorithm>
 
 #include <promtact/base/assert.hpp>
+#include <promtact/base/block_counters.hpp>
 
-#include "statistics_internal.hpp"
 #include "stuck_disks_internal.hpp"
 
 namespace promtact::gates::stalls {
 
-// Source: Documentation/block/stat.rst
 void StuckDisks::poll(const std::string& disk, std::uint64_t now_ns) {
-    const BlockStat stat = read_block_stat(disk);
-    const std::uint64_t completed = stat[0] + stat[4] + stat[11] + stat[15];
+    const BlockCounters counted = read_block_counters(disk).value_or({});
+    const std::uint64_t completed = counted.completed();
     Disk& known = disks_[disk];
-    if (stat[8] == 0) {
+    if (counted.in_flight == 0) {
         known.busy_since_ns.reset();
     } else if (!known.busy_since_ns || completed != known.completed) {
         known.busy_since_ns = now_ns;

@@ -4,9 +4,10 @@
 #include <vector>
 
 #include <promtact/base/assert.hpp>
+#include <promtact/base/block_counters.hpp>
+#include <promtact/base/kernel_text.hpp>
 #include <promtact/base/list_directory.hpp>
 
-#include "framework/host/host_text_internal.hpp"
 #include "storage_support/flush_evidence_internal.hpp"
 #include "storage_support/nvme_internal.hpp"
 
@@ -31,7 +32,7 @@ bool cache_is_on(const BlockDeviceFacts& drive, const SystemRoots& roots) {
     for (const std::string& unit : list_directory(folder / "device/scsi_disk").value_or({}))
         places.push_back(folder / "device/scsi_disk" / unit);
     for (const std::filesystem::path& place : places) {
-        if (const auto type = read_fact(place / "cache_type"))
+        if (const auto type = read_trimmed(place / "cache_type"))
             return type->starts_with("write back");
     }
     return nvme::is_drive(drive) && drive.fua == true;
@@ -48,7 +49,7 @@ std::optional<HiddenCache> find_hidden_cache(const DiskWatch& watch, const Syste
             queues.insert(queues.end(), {name, counted.name});
             const auto set = std::ranges::find_if(queues, [&](const std::string& queue) {
                 const std::string file = roots.sys + "/block/" + queue + "/queue/write_cache";
-                return read_fact(file) == "write through";
+                return read_trimmed(file).value_or("") == "write through";
             });
             if (set == queues.end()) continue;
             // The cache is on by default, and only root can learn that it was turned off.

@@ -4,9 +4,9 @@
 // Source: the kernel's admin-guide/device-mapper/thin-provisioning.rst.
 #include <algorithm>
 
+#include <promtact/base/kernel_text.hpp>
 #include <promtact/gates/storage_stack.hpp>
 
-#include "framework/host/host_text_internal.hpp"
 #include "storage_support/mapped_devices_internal.hpp"
 #include "storage_support/thin_pool_internal.hpp"
 

@@ -2,12 +2,11 @@
 // Copyright the Promtact authors
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <utility>
 
 #include <fcntl.h>
-#include <unistd.h>
 
+#include <promtact/base/kernel_text.hpp>
 #include <promtact/base/list_directory.hpp>
 
 #include "storage_support/write_timer_internal.hpp"
@@ -51,12 +50,7 @@ std::uint64_t WriteTimer::run_queue_ns() const {
     std::uint64_t total = 0;
     for (const UniqueFd& thread : threads_) {
         std::array<char, 96> line{}; // "<running> <waiting> <time slices>"
-        const ssize_t length = ::pread(thread.get(), line.data(), line.size(), 0);
-        char* end = line.data() + std::max<ssize_t>(length, 0);
-        const char* blank = std::find(line.data(), end, ' ');
-        std::uint64_t waiting = 0;
-        if (blank != end) std::from_chars(blank + 1, end, waiting);
-        total += waiting;
+        total += number_in_column(reread(thread.get(), line), 1).value_or(0);
     }
     return total;
 }

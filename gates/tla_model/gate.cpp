@@ -3,8 +3,8 @@
 #include "tla_model/gate.hpp"
 
 #include <string>
-#include <thread>
 
+#include <promtact/base/control_groups.hpp>
 #include <promtact/gates/resource_limits.hpp>
 #include <promtact/model/runner.hpp>
 
@@ -18,7 +18,7 @@ constexpr std::string_view tla_model_qualified[] = {"raft", "verification"};
 Result<void> tla_model_preflight(const GateOptions&) {
     PROMTACT_TRY(model::find_tlc());
     // The JVM's own threads, and a TLC worker and a garbage collector for each CPU.
-    return require_tasks(32 + 2 * std::thread::hardware_concurrency());
+    return require_tasks(32 + 2 * default_jobs());
 }
 
 } // namespace

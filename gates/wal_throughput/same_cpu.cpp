@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <algorithm>
-#include <fstream>
 #include <string>
 
 #include <sys/times.h>
+
+#include <promtact/base/procfs.hpp>
 
 #include "wal_throughput/same_cpu_internal.hpp"
 
@@ -18,14 +19,10 @@ struct CpuTicks {
 
 // System time is left out, because kernel threads spend it on our own I/O.
 CpuTicks read_ticks(int cpu) {
-    std::ifstream stat("/proc/stat");
-    std::int64_t user = 0;
-    std::int64_t niced = 0;
-    for (std::string word; stat >> word;)
-        if (word == "cpu" + std::to_string(cpu)) stat >> user >> niced;
+    const CpuTimes all = read_cpu_times("cpu" + std::to_string(cpu)).value_or(CpuTimes{});
     tms own{};
     const std::int64_t elapsed = ::times(&own);
-    return {elapsed, user + niced - own.tms_utime};
+    return {elapsed, static_cast<std::int64_t>(all.user) - own.tms_utime};
 }
 
 } // namespace

@@ -12,7 +12,7 @@
 #include <promtact/base/durations.hpp>
 #include <promtact/base/env.hpp>
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/kernel_text.hpp>
 #include <promtact/gates/watch.hpp>
 #include <promtact/harness/flags.hpp>
 #include <promtact/harness/long_run.hpp>
@@ -111,7 +111,7 @@ bool is_probe_flag(std::string_view word) {
 
 // `ps` shows a process's arguments to every user, and journald stores them with each line.
 void blank_probe_argument() {
-    std::string line = read_text_file("/proc/self/cmdline", Bytes{4U << 20}).value_or("");
+    std::string line = read_kernel_file("/proc/self/cmdline").value_or("");
     char* word = program_invocation_name; // argv[0], which the other arguments follow
     bool is_value = false;
     // Under an emulator or an explicit loader, the two differ.

@@ -10,6 +10,7 @@
 
 #include <promtact/base/control_groups.hpp>
 #include <promtact/base/error_text.hpp>
+#include <promtact/base/kernel_text.hpp>
 #include <promtact/base/numbers.hpp>
 
 #include "probe/sources.hpp"
@@ -24,7 +25,7 @@ using Groups = ControlGroups;
 std::optional<std::string> unified_controllers(const Groups& groups) {
     const std::vector<std::string> lineage = groups.lineage("");
     if (lineage.empty()) return std::nullopt;
-    const Result<std::string> text = read_line(lineage.front() + "/cgroup.controllers");
+    const Result<std::string> text = read_trimmed(lineage.front() + "/cgroup.controllers");
     return text ? std::optional{*text} : std::nullopt;
 }
 

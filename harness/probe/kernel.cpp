@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 
 #include <promtact/base/error_text.hpp>
+#include <promtact/base/kernel_text.hpp>
 #include <promtact/gates/host_facts.hpp>
 
 #include "probe/sources.hpp"
@@ -35,7 +36,7 @@ void add_kconfig(Section& section) {
 void add_security_file(
     Section& section, const Roots& roots, std::string_view name, std::string_view file) {
     const std::string path = fmt::format("{}/kernel/security/{}", roots.sys, file);
-    const auto text = read_line(path);
+    const auto text = read_trimmed(path);
     if (text) return section.yes(name, *text);
     section.unknown(
         name, describe(text.error()),
@@ -45,7 +46,7 @@ void add_security_file(
 }
 
 void add_io_uring_setting(Section& section, const Roots& roots) {
-    const auto value = read_line(roots.proc + "/sys/kernel/io_uring_disabled");
+    const auto value = read_trimmed(roots.proc + "/sys/kernel/io_uring_disabled");
     const std::string_view name = "io_uring_enabled";
     if (!value && value.error().code == Errc::not_found)
         return section.yes(name, "this kernel has no switch for it (kernel.io_uring_disabled)");

@@ -3,8 +3,6 @@
 //
 // Source: capabilities(7), proc_pid_status(5), user_namespaces(7), getrlimit(2).
 #include <array>
-#include <charconv>
-#include <optional>
 
 #include <sched.h>
 #include <sys/resource.h>
@@ -14,6 +12,7 @@
 #include <fmt/format.h>
 
 #include <promtact/base/error_text.hpp>
+#include <promtact/base/kernel_text.hpp>
 
 #include "probe/sources.hpp"
 
@@ -40,19 +39,9 @@ constexpr std::array capabilities{
 // The smallest limit under which every ring and buffer of the gates can be registered.
 constexpr rlim_t memlock_wanted_bytes = 1U << 20U;
 
-std::optional<std::uint64_t> mask_of(const std::string& status, std::string_view field) {
-    const auto text = status_field(status, field);
-    if (!text) return std::nullopt;
-    std::uint64_t mask = 0;
-    const char* end = text->data() + text->size();
-    const auto [at, error] = std::from_chars(text->data(), end, mask, 16);
-    if (error != std::errc() || at != end) return std::nullopt;
-    return mask;
-}
-
 void add_capabilities(Section& section, const std::string& status) {
-    const auto effective = mask_of(status, "CapEff");
-    const auto bounding = mask_of(status, "CapBnd");
+    const auto effective = keyed_number(status, "CapEff", 16);
+    const auto bounding = keyed_number(status, "CapBnd", 16);
     for (const Capability& capability : capabilities) {
         const std::uint64_t bit = std::uint64_t{1} << capability.bit;
         if (!effective || !bounding) {
@@ -77,7 +66,7 @@ void add_capabilities(Section& section, const std::string& status) {
 }
 
 void add_seccomp(Section& section, const std::string& status) {
-    const auto mode = status_field(status, "Seccomp");
+    const auto mode = line_value(status, "Seccomp", ':');
     if (!mode) {
         section.unknown("no_seccomp_filter", "no Seccomp line in /proc/self/status");
     } else if (*mode == "0") {
@@ -108,8 +97,7 @@ void add_user_namespace(Section& section, const Roots& roots) {
     if (!refused) return section.unknown("user_namespace", describe(refused.error()));
     if (*refused == 0) return section.yes("user_namespace", "this user may make one");
     const auto setting = [&](std::string_view name) {
-        const auto value = read_line(fmt::format("{}/sys/{}", roots.proc, name));
-        return value ? *value : std::string();
+        return read_trimmed(fmt::format("{}/sys/{}", roots.proc, name)).value_or("");
     };
     std::string why = "unshare(CLONE_NEWUSER): " + errno_name(*refused);
     std::string remedy = "not needed as root; otherwise ask the administrator";
@@ -153,7 +141,7 @@ void add_privileges(Report& report, const Roots& roots) {
             "root", fmt::format("effective user {}", user),
             "gates that need more than this user has answer `denied`; run them with sudo");
     }
-    const auto status = read_line(roots.proc + "/self/status");
+    const auto status = read_trimmed(roots.proc + "/self/status");
     if (!status) {
         const std::string why = describe(status.error());
         for (const Capability& capability : capabilities)

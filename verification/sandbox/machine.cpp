@@ -12,6 +12,7 @@
 
 #include <promtact/base/atomic_file.hpp>
 #include <promtact/base/bytes.hpp>
+#include <promtact/base/kernel_text.hpp>
 #include <promtact/base/list_directory.hpp>
 #include <promtact/base/read_file.hpp>
 #include <promtact/chaos/machine.hpp>
@@ -156,7 +157,7 @@ Result<void> make_tmp_private(const HostFiles& files, std::vector<fs::path> visi
 
 // The kernel makes a new UUID for each read, in the format of boot_id.
 Result<std::string> new_boot_id() {
-    return read_text_file("/proc/sys/kernel/random/uuid", Bytes{64});
+    return read_kernel_file("/proc/sys/kernel/random/uuid");
 }
 
 // A user namespace may mount /proc only while some other mount of it has no covered file. A

@@ -11,9 +11,9 @@
 
 #include <fmt/format.h>
 
+#include <promtact/base/kernel_text.hpp>
 #include <promtact/base/list_directory.hpp>
 #include <promtact/base/mount_table.hpp>
-#include <promtact/base/read_file.hpp>
 #include <promtact/sandbox/host_file.hpp>
 
 #include "overlay_mounts_internal.hpp"
@@ -65,8 +65,7 @@ class Builder {
 
     Result<void> list_mounts() {
         PROMTACT_TRY_ASSIGN(
-            const std::string table,
-            read_text_file("/proc/thread-self/mountinfo", Bytes{64U << 20}));
+            const std::string table, read_kernel_file("/proc/thread-self/mountinfo"));
         for (const std::string& path : options_.shared)
             places_[path] = true;
         PROMTACT_TRY_ASSIGN(const std::vector<Mount> mounts, parse_mounts(table));

@@ -16,9 +16,7 @@
 
 #include <linux/magic.h>
 
-#include <promtact/base/numbers.hpp>
-#include <promtact/base/read_file.hpp>
-#include <promtact/base/text.hpp>
+#include <promtact/base/kernel_text.hpp>
 #include <promtact/chaos/machine.hpp>
 #include <promtact/sandbox/pid_namespace.hpp>
 
@@ -26,10 +24,7 @@ namespace promtact::sandbox {
 
 std::string pid_base() {
     static std::atomic<std::uint64_t> calls{0};
-    static const std::uint64_t pid_max =
-        parse_u64(
-            strings::trimmed(read_text_file("/proc/sys/kernel/pid_max", Bytes{64}).value_or("")))
-            .value_or(32'768);
+    static const std::uint64_t pid_max = read_number("/proc/sys/kernel/pid_max").value_or(32'768);
     constexpr std::uint64_t spacing = 1021; // a prime, so that the numbers repeat late
     return std::to_string(
         300 + (static_cast<std::uint64_t>(::getpid()) + calls++) * spacing % (pid_max / 4 * 3));

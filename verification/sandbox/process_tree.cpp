@@ -5,16 +5,14 @@
 #include <csignal>
 #include <map>
 #include <set>
-#include <sstream>
 #include <thread>
 
 #include <fcntl.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include <promtact/base/list_directory.hpp>
-#include <promtact/base/numbers.hpp>
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/kernel_text.hpp>
+#include <promtact/base/procfs.hpp>
 #include <promtact/base/unique_fd.hpp>
 
 #include "process_tree_internal.hpp"
@@ -22,19 +20,12 @@
 namespace promtact::sandbox {
 namespace {
 
-struct Member {
+struct Member : TaskStat {
     std::filesystem::path directory{}; // in the sandbox's /proc
-    std::uint64_t parent = 0;
-    std::uint64_t group = 0;
-    char state = 'X';
 };
 
 Member read_member(const std::filesystem::path& directory) {
-    Member member{.directory = directory};
-    const std::string text = read_text_file(directory / "stat", Bytes{4096}).value_or("");
-    std::istringstream(text.substr(text.rfind(')') + 1)) >> member.state >> member.parent >>
-        member.group;
-    return member;
+    return {read_task_stat(directory).value_or({}), directory};
 }
 
 // The children of the sandbox's init, then their children, and so on.
@@ -42,19 +33,17 @@ std::vector<std::vector<Member>> generations(int keeper) {
     // The keeper shares the sandbox's mounts, so this /proc lists no process of the host.
     const std::filesystem::path proc =
         std::filesystem::path("/proc") / std::to_string(keeper) / "root" / "proc";
-    std::map<std::uint64_t, Member> left;
-    for (const std::string& name : list_directory(proc).value_or(std::vector<std::string>{})) {
-        if (const std::uint64_t pid = parse_u64(name).value_or(0); pid > 1)
-            left[pid] = read_member(proc / name);
-    }
+    std::map<int, Member> left;
+    for (const TaskStat& process : read_tasks(proc))
+        if (process.id > 1) left[process.id] = {process, proc / std::to_string(process.id)};
     std::vector<std::vector<Member>> all;
     while (!left.empty()) {
-        std::vector<std::uint64_t> oldest;
+        std::vector<int> oldest;
         for (const auto& [pid, member] : left)
             if (!left.contains(member.parent)) oldest.push_back(pid);
         if (oldest.empty()) oldest.push_back(left.begin()->first); // a pid was reused meanwhile
         all.emplace_back();
-        for (const std::uint64_t pid : oldest)
+        for (const int pid : oldest)
             all.back().push_back(std::move(left.extract(pid).mapped()));
     }
     return all;
@@ -73,12 +62,8 @@ bool has_stopped(const Member& member) {
 
 // `field` names a set of signals in the status file.
 bool lists(const Member& member, std::string_view field, int signal) {
-    const std::string text =
-        read_text_file(member.directory / "status", Bytes{1U << 20}).value_or("");
-    const std::size_t at = text.find(field);
-    std::uint64_t caught = 0;
-    if (at != std::string::npos)
-        std::istringstream(text.substr(at + field.size())) >> std::hex >> caught;
+    const std::uint64_t caught =
+        read_keyed_number(member.directory / "status", field, 16).value_or(0);
     return (caught >> (signal - 1) & 1U) != 0;
 }
 
@@ -116,7 +101,7 @@ void interrupt_program(int keeper, int signal) {
         for (const Member& member : generation) {
             // The program is init's first child.
             if (member.group == all[0][0].group)
-                send_signal(member, lists(member, "\nSigCgt:", signal) ? signal : SIGINT);
+                send_signal(member, lists(member, "SigCgt", signal) ? signal : SIGINT);
         }
     }
 }
@@ -125,7 +110,7 @@ void interrupt_program(int keeper, int signal) {
 bool awaits_terminal(int keeper, int program) {
     const Member leader = read_member("/proc/" + std::to_string(program));
     if (leader.state == 'T') return true;
-    if (!lists(leader, "\nSigIgn:", SIGTTIN) && !lists(leader, "\nSigCgt:", SIGTTIN)) return false;
+    if (!lists(leader, "SigIgn", SIGTTIN) && !lists(leader, "SigCgt", SIGTTIN)) return false;
     const std::vector<std::vector<Member>> all = generations(keeper);
     return std::ranges::any_of(all, [&all](const std::vector<Member>& generation) {
         return std::ranges::any_of(generation, [&all](const Member& member) {

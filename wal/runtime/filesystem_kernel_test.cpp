@@ -3,7 +3,6 @@
 //
 // The log on real filesystems that are small, fill up, and die under it.
 #include <filesystem>
-#include <map>
 #include <thread>
 
 #include <gmock/gmock.h>
@@ -133,18 +132,18 @@ TEST_P(WalFilesystem, OneFlushPerGroupAndFewBytesMoreThanItsBlocks) {
     ::sync();
 
     const LogStats stats = log->stats();
-    const test_support::SmallFilesystem::DeviceCounts device = filesystem->counts();
+    const BlockCounters device = filesystem->counts();
     ASSERT_TRUE(append(500));
     const LogStats after = log->stats();
-    const test_support::SmallFilesystem::DeviceCounts device_after = filesystem->counts();
+    const BlockCounters device_after = filesystem->counts();
 
     const std::uint64_t groups = after.syncs - stats.syncs;
     EXPECT_EQ(groups, 500U); // one writer: each record is a group
     // The filesystem may commit its journal meanwhile, for reasons of its own.
-    EXPECT_GE(device_after.flushes - device.flushes, groups);
-    EXPECT_LE(device_after.flushes - device.flushes, groups + 10);
+    EXPECT_GE(device_after.flushes.value() - device.flushes.value(), groups);
+    EXPECT_LE(device_after.flushes.value() - device.flushes.value(), groups + 10);
     EXPECT_LE(
-        device_after.bytes_written - device.bytes_written,
+        device_after.write_bytes - device.write_bytes,
         (after.bytes_written - stats.bytes_written) * 11 / 10);
 }
 

@@ -13,6 +13,7 @@
 #include <promtact/base/atomic_file.hpp>
 #include <promtact/base/env.hpp>
 #include <promtact/base/process.hpp>
+#include <promtact/base/procfs.hpp>
 #include <promtact/base/read_file.hpp>
 #include <promtact/base/unique_fd.hpp>
 
@@ -30,7 +31,7 @@ constexpr std::uint64_t audit_cache_files = 1024;
 AuditCacheEntry::AuditCacheEntry(const Options& options, const Digest128& transcripts)
     : key_(transcripts) {
     const std::filesystem::path directory = user_cache_directory("audits");
-    const auto boot = read_text_file("/proc/sys/kernel/random/boot_id", Bytes{64});
+    const auto boot = read_boot_id();
     const auto executable = process::find_program(options.argv.front());
     std::error_code error;
     const std::filesystem::path working = std::filesystem::current_path(error);

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <array>
-#include <charconv>
 #include <csignal>
 #include <cstring>
 #include <system_error>
@@ -13,7 +12,7 @@
 
 #include <fmt/format.h>
 
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/procfs.hpp>
 
 #include "confinement_internal.hpp"
 
@@ -36,13 +35,7 @@ struct ListenerMessage {
 
 /// A process id from the thread's status, such as "Tgid"; 0 if the thread is gone.
 int related_process(int thread, std::string_view field) {
-    const auto status = read_text_file(fmt::format("/proc/{}/status", thread), Bytes{64U << 10U});
-    const std::string label = fmt::format("\n{}:\t", field);
-    const std::size_t at = status ? status->find(label) : std::string::npos;
-    if (at == std::string::npos) return 0;
-    int process = 0;
-    std::from_chars(status->data() + at + label.size(), status->data() + status->size(), process);
-    return process;
+    return static_cast<int>(thread_status(thread, field).value_or(0));
 }
 
 } // namespace

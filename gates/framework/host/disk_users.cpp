@@ -8,11 +8,11 @@
 
 #include <sys/stat.h>
 
+#include <promtact/base/block_counters.hpp>
 #include <promtact/base/disk_watch.hpp>
 #include <promtact/gates/storage_stack.hpp>
 
 #include "disk_users_internal.hpp"
-#include "host_text_internal.hpp"
 
 namespace promtact::gates::disk_users {
 namespace {
@@ -31,40 +31,39 @@ bool is_heavy(std::span<const Load> slots) {
            per_second(&Load::requests) >= 500;
 }
 
-// Source: Documentation/block/stat.rst
 class DeviceCounters {
   public:
-    DeviceCounters(BlockDeviceFacts device, const std::string& counting, const SystemRoots& roots)
-        : device_(std::move(device)), file_(roots.sys + "/class/block/" + counting + "/stat"),
+    DeviceCounters(BlockDeviceFacts device, const SystemRoots& roots)
+        : device_(std::move(device)), meter_(device_.name, roots),
           sees_syncs_(
               !device_.is_partition() &&
               (device_.slaves.empty() || has_request_queue(device_.name, roots))) {}
 
     // Raises `load` to what the device served since the last call.
     void add_to(Load& load) {
-        const std::string before = std::exchange(line_, read());
-        const auto grown = [&](std::size_t column) {
-            const std::uint64_t now = number_in_column(line_, column).value_or(0);
-            return now - std::min(now, number_in_column(before, column).value_or(now));
+        using B = BlockCounters;
+        const Result<B> before = std::exchange(now_, meter_.read());
+        if (!before || !now_) return;
+        const auto grown = [&](std::uint64_t B::*field) {
+            return (*now_).*field - std::min((*now_).*field, (*before).*field);
         };
-        load.requests = std::max(load.requests, grown(0) + grown(4));
-        load.bytes = std::max(load.bytes, (grown(2) + grown(6)) * 512);
-        load.busy_ms = std::max(load.busy_ms, grown(9));
+        load.requests = std::max(load.requests, grown(&B::reads) + grown(&B::writes));
+        load.bytes = std::max(load.bytes, grown(&B::read_bytes) + grown(&B::write_bytes));
+        load.busy_ms = std::max(load.busy_ms, grown(&B::busy_ms));
         if (!sees_syncs_) return;
         // Without a volatile cache, or with FUA, a sync may reach the disk as a plain write.
         const bool flushes_show =
-            device_.has_volatile_cache() && device_.fua != true && number_in_column(line_, 15) > 0U;
-        const bool small_writes = grown(6) * 512 < grown(4) * log_write_bytes_max;
-        load.synced = load.synced || grown(15) > 0 || (!flushes_show && small_writes);
+            device_.has_volatile_cache() && device_.fua != true && now_->flushes > 0U;
+        const bool small_writes = grown(&B::write_bytes) < grown(&B::writes) * log_write_bytes_max;
+        load.synced =
+            load.synced || now_->flushes > before->flushes || (!flushes_show && small_writes);
     }
 
   private:
-    [[nodiscard]] std::string read() const { return read_fact(file_).value_or(""); }
-
     BlockDeviceFacts device_;
-    std::string file_;
+    BlockMeter meter_;
     bool sees_syncs_;
-    std::string line_ = read();
+    Result<BlockCounters> now_ = meter_.read();
 };
 
 std::string device_user(const BlockDeviceFacts& top, const std::function<void()>& wait) {
@@ -101,16 +100,9 @@ std::string file_user(const Writers& writers, const std::function<void()>& wait)
 
 std::function<Load()> load_meter(const BlockDeviceFacts& top, const SystemRoots& roots) {
     std::vector<DeviceCounters> devices;
-    for (const std::string& name : devices_below(top, roots)) {
-        const auto device = find_block_device(name, roots);
-        if (!device) continue;
-        if (device->is_partition()) {
-            devices.emplace_back(*device, name, roots);
-            continue;
-        }
-        for (const std::string& counting : counting_disks(name, roots))
-            devices.emplace_back(*device, counting, roots);
-    }
+    for (const std::string& name : devices_below(top, roots))
+        if (const auto device = find_block_device(name, roots))
+            devices.emplace_back(*device, roots);
     return [devices]() mutable {
         Load load;
         for (DeviceCounters& device : devices)

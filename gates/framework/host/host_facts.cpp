@@ -2,7 +2,6 @@
 // Copyright the Promtact authors
 #include <algorithm>
 #include <array>
-#include <sstream>
 #include <string>
 #include <system_error>
 
@@ -11,6 +10,7 @@
 #include <unistd.h>
 
 #include <promtact/base/cores.hpp>
+#include <promtact/base/kernel_text.hpp>
 #include <promtact/base/numbers.hpp>
 #include <promtact/gates/host_facts.hpp>
 
@@ -107,7 +107,7 @@ KernelFacts collect_kernel() {
 }
 
 std::string distribution_text() {
-    const std::string release = read_fact("/etc/os-release").value_or("");
+    const std::string release = read_trimmed("/etc/os-release").value_or("");
     const std::string id = line_value(release, "ID", '=').value_or("unknown");
     return id + " " + line_value(release, "VERSION_ID", '=').value_or("");
 }
@@ -115,9 +115,9 @@ std::string distribution_text() {
 // The processor says whether a hypervisor is present; its name is the vendor's secret unless the
 // firmware tables or sysfs tell.
 std::string hypervisor_name(std::string_view cpuinfo) {
-    if (const auto type = read_fact("/sys/hypervisor/type"); type.has_value()) return *type;
-    const std::string vendor = read_fact("/sys/class/dmi/id/sys_vendor").value_or("") + " " +
-                               read_fact("/sys/class/dmi/id/product_name").value_or("");
+    if (const auto type = read_trimmed("/sys/hypervisor/type"); type.has_value()) return *type;
+    const std::string vendor = read_trimmed("/sys/class/dmi/id/sys_vendor").value_or("") + " " +
+                               read_trimmed("/sys/class/dmi/id/product_name").value_or("");
     constexpr std::array<std::pair<std::string_view, std::string_view>, 7> known{{
         {"QEMU", "qemu"},
         {"Amazon", "amazon"},
@@ -132,8 +132,8 @@ std::string hypervisor_name(std::string_view cpuinfo) {
     for (const auto& [mark, name] : known)
         if (vendor.find(mark) != std::string::npos) return std::string(name);
     if (!guest) return "none";
-    const auto clock =
-        read_fact("/sys/devices/system/clocksource/clocksource0/current_clocksource");
+    const std::string clock =
+        fact_or_unknown("/sys/devices/system/clocksource/clocksource0/current_clocksource");
     return clock == "kvm-clock" ? "kvm" : "unknown vendor";
 }
 
@@ -148,7 +148,7 @@ std::string container_name() {
     if (space == initial) return "none";
     if (fs::exists("/.dockerenv", error)) return "docker";
     if (fs::exists("/run/.containerenv", error)) return "podman";
-    return read_fact("/run/systemd/container").value_or("unknown kind");
+    return read_trimmed("/run/systemd/container").value_or("unknown kind");
 }
 
 std::vector<std::string> network_drivers() {
@@ -164,23 +164,15 @@ std::vector<std::string> network_drivers() {
     return drivers;
 }
 
-std::uint64_t memory_bytes() {
-    std::istringstream words(
-        line_value(read_fact("/proc/meminfo").value_or(""), "MemTotal", ':').value_or("0"));
-    std::uint64_t kibibytes = 0;
-    words >> kibibytes;
-    return kibibytes * 1024;
-}
-
 MachineFacts collect_machine() {
-    const std::string cpuinfo = read_fact("/proc/cpuinfo").value_or("");
+    const std::string cpuinfo = read_trimmed("/proc/cpuinfo").value_or("");
     MachineFacts facts;
     facts.distribution = distribution_text();
     facts.cpu_model = cpu_model_of(cpuinfo);
     facts.cpu_vendor = cpu_vendor_of(cpuinfo);
     facts.cpus = usable_cores();
     facts.cpu_governor = fact_or_unknown("/sys/devices/system/cpu/cpu0/cpufreq/scaling_governor");
-    facts.memory_bytes = memory_bytes();
+    facts.memory_bytes = read_keyed_number("/proc/meminfo", "MemTotal").value_or(0) * 1024;
     facts.hypervisor = hypervisor_name(cpuinfo);
     facts.container = container_name();
     facts.network_drivers = network_drivers();
@@ -194,7 +186,7 @@ LimitFacts collect_limits() {
     if (::getrlimit(RLIMIT_MEMLOCK, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY)
         facts.memlock_bytes = limit.rlim_cur;
     facts.capabilities = effective_capabilities();
-    const std::string status = read_fact("/proc/self/status").value_or("");
+    const std::string status = read_trimmed("/proc/self/status").value_or("");
     const std::string mode = line_value(status, "Seccomp", ':').value_or("unknown");
     facts.seccomp = mode == "0" ? "none" : mode == "1" ? "strict" : mode == "2" ? "filter" : mode;
     facts.security_modules = fact_or_unknown("/sys/kernel/security/lsm");
@@ -212,7 +204,7 @@ std::vector<NamedFact> library_versions() {
 
 // Read from the package database, since a gate starts no program.
 std::vector<NamedFact> tool_versions() {
-    const std::string status = read_fact("/var/lib/dpkg/status").value_or("");
+    const std::string status = read_trimmed("/var/lib/dpkg/status").value_or("");
     std::vector<NamedFact> tools;
     for (const std::string_view package : {"bpftool", "fio", "iproute2"}) {
         const std::string mark = "Package: " + std::string(package) + "\n";
@@ -231,10 +223,7 @@ std::vector<NamedFact> tool_versions() {
 } // namespace
 
 std::vector<std::string> effective_capabilities() {
-    const std::string status = read_fact("/proc/self/status").value_or("");
-    std::istringstream words(line_value(status, "CapEff", ':').value_or("0"));
-    std::uint64_t mask = 0;
-    words >> std::hex >> mask;
+    const std::uint64_t mask = read_keyed_number("/proc/self/status", "CapEff", 16).value_or(0);
     std::vector<std::string> names;
     for (std::size_t bit = 0; bit < capability_names.size(); ++bit)
         if ((mask >> bit & 1U) != 0) names.emplace_back(capability_names[bit]);

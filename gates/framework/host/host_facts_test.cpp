@@ -13,6 +13,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <promtact/base/kernel_text.hpp>
 #include <promtact/gates/host_facts.hpp>
 #include <promtact/gates/temp_directory.hpp>
 
@@ -139,18 +140,6 @@ TEST(HostFacts, DescribeTheNearestExistingFolder) {
     EXPECT_EQ(
         collect_storage_facts("/tmp/promtact-does-not-exist/below").filesystem,
         collect_storage_facts("/tmp").filesystem);
-}
-
-TEST(HostText, TakesTheWordInBrackets) {
-    EXPECT_EQ(chosen_word("none [mq-deadline] kyber"), "mq-deadline");
-    EXPECT_EQ(chosen_word("write back"), "write back");
-}
-
-TEST(HostText, FindsWholeKeysOnly) {
-    const std::string text = "CONFIG_HZ_250=y\nCONFIG_HZ=250\nNAME=\"quoted text\"\n";
-    EXPECT_EQ(line_value(text, "CONFIG_HZ", '='), "250");
-    EXPECT_EQ(line_value(text, "NAME", '='), "quoted text");
-    EXPECT_FALSE(line_value(text, "CONFIG", '=').has_value());
 }
 
 TEST(HostName, AcceptsRealHostNamesAndNoPath) {

@@ -7,10 +7,8 @@
 #include <sys/utsname.h>
 #include <zlib.h>
 
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/kernel_text.hpp>
 #include <promtact/gates/host_facts.hpp>
-
-#include "host_text_internal.hpp"
 
 namespace promtact::gates {
 namespace {
@@ -41,7 +39,7 @@ std::string read_config() {
     if (!text.empty()) return text;
     struct utsname name {};
     if (::uname(&name) != 0) return {};
-    return read_fact("/boot/config-" + std::string(name.release)).value_or("");
+    return read_trimmed("/boot/config-" + std::string(name.release)).value_or("");
 }
 
 } // namespace

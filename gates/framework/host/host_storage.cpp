@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 
 #include <promtact/base/block_folder.hpp>
+#include <promtact/base/kernel_text.hpp>
 #include <promtact/base/mount_table.hpp>
 #include <promtact/gates/host_facts.hpp>
 

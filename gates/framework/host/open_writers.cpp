@@ -5,7 +5,6 @@
 // Source: proc_pid_fd(5), proc_pid_fdinfo(5), proc_pid_map_files(5)
 #include <algorithm>
 #include <cerrno>
-#include <charconv>
 #include <map>
 #include <set>
 #include <utility>
@@ -15,10 +14,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <promtact/base/kernel_text.hpp>
 #include <promtact/base/list_directory.hpp>
 
 #include "disk_users_internal.hpp"
-#include "host_text_internal.hpp"
 
 namespace promtact::gates::disk_users {
 namespace {
@@ -70,11 +69,8 @@ bool add_file(OpenFile file, bool mapped, std::vector<OpenFile>& files) {
     file.mount = status.stx_mnt_id;
     std::error_code closed;
     file.path = std::filesystem::read_symlink(file.link, closed);
-    const std::string info = read_fact("/proc/" + file.pid + "/fdinfo/" + file.fd).value_or("");
-    const std::string flags = line_value(info, "flags", ':').value_or("");
-    int bits = 0;
-    std::from_chars(flags.data(), flags.data() + flags.size(), bits, 8);
-    file.appends = (bits & O_APPEND) != 0;
+    const std::string info = read_trimmed("/proc/" + file.pid + "/fdinfo/" + file.fd).value_or("");
+    file.appends = (keyed_number(info, "flags", 8).value_or(0) & O_APPEND) != 0;
     file.locked = line_value(info, "lock", ':').has_value();
     if (file.pipe || file.path.starts_with('/')) files.push_back(std::move(file));
     return true;
@@ -118,7 +114,7 @@ std::set<FileId> own_output(const std::vector<OpenFile>& files) {
     const std::string self = std::filesystem::read_symlink("/proc/self", ignored);
     std::set<std::string> relays;
     for (std::string pid = self; !pid.empty() && relays.insert(pid).second;) {
-        pid = line_value(read_fact("/proc/" + pid + "/status").value_or(""), "PPid", ':')
+        pid = line_value(read_trimmed("/proc/" + pid + "/status").value_or(""), "PPid", ':')
                   .value_or("");
     }
     std::set<FileId> output;
@@ -160,7 +156,7 @@ bool may_lie_on(const OpenFile& file, const std::string& device) {
     if (const auto own = read_block_device(file.id.first)) return share_a_disk(own->name, device);
     // A process in a chroot does not list the mount of its root.
     for (const std::string& pid : {file.pid, std::string("self")}) {
-        const std::string table = read_fact("/proc/" + pid + "/mountinfo").value_or("");
+        const std::string table = read_trimmed("/proc/" + pid + "/mountinfo").value_or("");
         for (const Mount& mount : parse_mounts(table).value_or({})) {
             if (mount.id == file.mount || mount.device == file.id.first)
                 return may_write_to(mount, file.link, device);
@@ -171,8 +167,8 @@ bool may_lie_on(const OpenFile& file, const std::string& device) {
 
 // The names come from other users, and go into results and onto a terminal.
 std::string writer_text(const OpenFile& file) {
-    std::string text = read_fact("/proc/" + file.pid + "/comm").value_or("a program") + " (pid " +
-                       file.pid + ") has " + file.path.substr(file.path.rfind('/') + 1) +
+    std::string text = read_trimmed("/proc/" + file.pid + "/comm").value_or("a program") +
+                       " (pid " + file.pid + ") has " + file.path.substr(file.path.rfind('/') + 1) +
                        (file.writes ? " open for writing" : " locked");
     std::ranges::replace_if(
         text, [](unsigned char c) { return c < 0x20 || c >= 0x7f; }, '?');

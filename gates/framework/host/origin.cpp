@@ -10,6 +10,7 @@
 
 #include <linux/magic.h>
 
+#include <promtact/base/kernel_text.hpp>
 #include <promtact/base/sha256.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/base/unique_fd.hpp>
@@ -50,8 +51,8 @@ std::string filesystem_id(const std::filesystem::path& directory) {
 } // namespace
 
 Origin local_origin(const std::filesystem::path& directory) {
-    std::string id = read_fact("/etc/machine-id").value_or("");
-    if (id.empty()) id = read_fact("/var/lib/dbus/machine-id").value_or("");
+    std::string id = read_trimmed("/etc/machine-id").value_or("");
+    if (id.empty()) id = read_trimmed("/var/lib/dbus/machine-id").value_or("");
     struct utsname name {};
     static_cast<void>(::uname(&name));
     Origin origin{.machine = origin_digest(id + "\n" + name.nodename)};

@@ -7,6 +7,7 @@
 
 #include <sys/utsname.h>
 
+#include <promtact/base/kernel_text.hpp>
 #include <promtact/base/sha256.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/gates/disk_fingerprint.hpp>
@@ -49,7 +50,7 @@ std::string serial_digest(const BlockDeviceFacts& drive, const std::string& mach
         return drive.model.starts_with(model);
     });
     for (const char* name : {"wwid", "device/wwid", "serial", "device/serial"}) {
-        const std::string id = read_fact("/sys/block/" + drive.name + "/" + name).value_or("");
+        const std::string id = read_trimmed("/sys/block/" + drive.name + "/" + name).value_or("");
         if (!id.empty()) return digest(id + "\n" + drive.model + (shared ? "\n" + machine : ""));
     }
     return {};

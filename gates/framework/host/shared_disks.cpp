@@ -12,11 +12,11 @@
 #include <linux/magic.h>
 
 #include <promtact/base/disk_watch.hpp>
+#include <promtact/base/kernel_text.hpp>
 #include <promtact/base/list_directory.hpp>
 #include <promtact/gates/storage_stack.hpp>
 
 #include "disk_users_internal.hpp"
-#include "host_text_internal.hpp"
 
 namespace promtact::gates::disk_users {
 namespace {
@@ -63,7 +63,7 @@ parts_below(const std::string& top, const SystemRoots& roots, Members members = 
         // The namespaces of an NVMe drive have this in common.
         const auto controller = std::filesystem::canonical(folder / "device", none);
         if (!none) parts.insert(controller);
-        if (const auto file = read_fact(folder / "loop/backing_file")) {
+        if (const auto file = read_trimmed(folder / "loop/backing_file")) {
             parts.insert(*file);
             if (const auto below = device_at(*file, roots)) names.push_back(below->name);
         }
@@ -96,8 +96,9 @@ std::vector<std::string> journal_devices(const BlockDeviceFacts& device, const S
     std::vector<std::string> names;
     // ext4's thread is called jbd2/DEVICE, with a suffix if the journal is a file on that device.
     if (const auto pid = read_number(roots.sys + "/fs/ext4/" + device.name + "/journal_task")) {
-        const auto thread = read_fact(roots.proc + "/" + std::to_string(*pid) + "/comm");
-        const std::string name = line_value(thread.value_or(""), "jbd2", '/').value_or("");
+        const std::string thread =
+            read_trimmed(roots.proc + "/" + std::to_string(*pid) + "/comm").value_or("");
+        const std::string name = line_value(thread, "jbd2", '/').value_or("");
         if (!name.empty() && !device.name.starts_with(name) && find_block_device(name, roots))
             names.push_back(name);
     }
@@ -130,8 +131,8 @@ bool gets_writes(const std::string& device, const std::string& top, const System
 
 std::string syncing_array(const std::string& top, const SystemRoots& roots) {
     for (const BlockDeviceFacts& device : devices_reached(top, roots)) {
-        const auto action = read_fact(roots.sys + "/block/" + device.name + "/md/sync_action");
-        if (action && action != "idle" && action != "frozen") return device.name;
+        const auto action = read_trimmed(roots.sys + "/block/" + device.name + "/md/sync_action");
+        if (action && *action != "idle" && *action != "frozen") return device.name;
     }
     return {};
 }

@@ -9,7 +9,7 @@
 
 #include <linux/magic.h>
 
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/kernel_text.hpp>
 #include <promtact/base/unique_fd.hpp>
 #include <promtact/gates/storage_stack.hpp>
 
@@ -85,7 +85,7 @@ std::string why_not_durable(const Mount& mount, const std::optional<BlockDeviceF
 // Empty unless it is a loop device.
 std::string loop_attribute(const std::string& disk, const char* name, const SystemRoots& roots) {
     std::string text =
-        read_text_file(roots.sys + "/block/" + disk + "/loop/" + name, Bytes{1 << 16}).value_or("");
+        read_kernel_file(roots.sys + "/block/" + disk + "/loop/" + name).value_or("");
     if (text.ends_with('\n')) text.pop_back();
     return text;
 }

@@ -26,9 +26,9 @@
 #include <promtact/base/directory_lock.hpp>
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/file_storage.hpp>
+#include <promtact/base/kernel_text.hpp>
 #include <promtact/base/list_directory.hpp>
 #include <promtact/base/log.hpp>
-#include <promtact/base/numbers.hpp>
 #include <promtact/base/read_file.hpp>
 #include <promtact/base/trace_hash.hpp>
 #ifdef PROMTACT_SERVICE_URING
@@ -159,10 +159,8 @@ class SystemHost final : public Host {
     }
     [[nodiscard]] ProcessUsage usage() const override {
         static_assert(CLOCKS_PER_SEC == 1'000'000);
-        const std::string statm = read_text_file("/proc/self/statm", Bytes{4096}).value_or("");
-        const std::size_t second = statm.find(' ') + 1;
         const std::uint64_t pages =
-            parse_u64(statm.substr(second, statm.find(' ', second) - second)).value_or(0);
+            number_in_column(read_kernel_file("/proc/self/statm").value_or(""), 1).value_or(0);
         return {
             std::chrono::microseconds(std::clock()),
             pages * static_cast<std::uint64_t>(::getpagesize())};

@@ -12,8 +12,8 @@
 #include <sys/resource.h>
 
 #include <promtact/base/clock.hpp>
+#include <promtact/base/kernel_text.hpp>
 #include <promtact/base/log.hpp>
-#include <promtact/base/read_file.hpp>
 #include <promtact/base/text.hpp>
 
 #include "disk/private_tmp.hpp"
@@ -83,7 +83,7 @@ Result<void> Server::open() {
         signals_.emplace(io_, SIGTERM, SIGINT, SIGHUP);
         await_signal();
     }
-    const auto mounts = read_text_file("/proc/self/mountinfo", Bytes{16U << 20});
+    const auto mounts = read_kernel_file("/proc/self/mountinfo");
     if (mounts) PROMTACT_TRY(refuse_private_tmp(self->data_dir, *mounts));
     rlimit files{};
     if (::getrlimit(RLIMIT_NOFILE, &files) != 0) return Error::from_errno(errno, "getrlimit");

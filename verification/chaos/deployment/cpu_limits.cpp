@@ -8,9 +8,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <promtact/base/kernel_text.hpp>
 #include <promtact/base/list_directory.hpp>
 #include <promtact/base/mount_table.hpp>
-#include <promtact/base/read_file.hpp>
 #include <promtact/base/text.hpp>
 
 #include "cpu_limits_internal.hpp"
@@ -38,7 +38,7 @@ for group; do
 done)";
 
 std::string text_of(const fs::path& file) {
-    return std::string(strings::trimmed(read_text_file(file, Bytes{64U << 20}).value_or("")));
+    return read_trimmed(file).value_or("");
 }
 
 bool lists_cpu(const std::string& list, const std::string& separator) {
@@ -46,11 +46,7 @@ bool lists_cpu(const std::string& list, const std::string& separator) {
 }
 
 std::uint64_t throttled_periods(const fs::path& group) {
-    std::istringstream lines(text_of(group / "cpu.stat"));
-    std::uint64_t value = 0;
-    for (std::string key; lines >> key >> value;)
-        if (key == "nr_throttled") return value;
-    return 0;
+    return read_keyed_number(group / "cpu.stat", "nr_throttled").value_or(0);
 }
 
 // A cgroup of v2 that has processes passes no controller on, and we change none but our own.
@@ -176,8 +172,7 @@ Result<void> CpuLimits::open(const Plan& plan) {
 
 Result<void>
 CpuLimits::create_groups(const std::filesystem::path& parent, std::uint32_t largest_ppm) {
-    PROMTACT_TRY_ASSIGN(
-        const std::string uuid, read_text_file("/proc/sys/kernel/random/uuid", Bytes{64}));
+    PROMTACT_TRY_ASSIGN(const std::string uuid, read_kernel_file("/proc/sys/kernel/random/uuid"));
     const std::string stem = cgroups::prefix + std::string(strings::trimmed(uuid)) + "-";
     for (auto& [node, group] : groups_)
         group.directory = parent / (stem + std::to_string(node));

@@ -14,8 +14,8 @@
 #include <fmt/core.h>
 
 #include <promtact/base/error_text.hpp>
+#include <promtact/base/kernel_text.hpp>
 #include <promtact/base/numbers.hpp>
-#include <promtact/base/read_file.hpp>
 #include <promtact/base/text.hpp>
 
 #include "channel_internal.hpp"
@@ -104,7 +104,7 @@ bool answer_caller(const UniqueFd& caller, const Channel::Handler& handler) {
 
 // Never picks a run: a test that was started outside its own must not disturb another.
 Error no_such_run(std::uint64_t run) {
-    const std::string table = read_text_file("/proc/net/unix", Bytes{64U << 20}).value_or("");
+    const std::string table = read_kernel_file("/proc/net/unix").value_or("");
     const std::string mark = fmt::format(" @{}", socket_prefix);
     std::set<std::string> ids;
     for (auto at = table.find(mark); at != std::string::npos; at = table.find(mark, at)) {

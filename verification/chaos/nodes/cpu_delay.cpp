@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <algorithm>
-#include <sstream>
 
 #include <sys/stat.h>
 
+#include <promtact/base/kernel_text.hpp>
 #include <promtact/base/list_directory.hpp>
-#include <promtact/base/read_file.hpp>
 
 #include "cpu_delay_internal.hpp"
 #include "deployment/cpu_limits_internal.hpp"
@@ -34,12 +33,12 @@ CpuSample sample_threads(const netns::Fabric& fabric) {
         if (!threads) continue;
         const Throttling throttling = throttling_of(process);
         for (const std::string& thread : *threads) {
-            const auto text = read_text_file(folder + thread + "/schedstat", Bytes{4096});
-            std::int64_t ran = 0;
-            std::int64_t queued = 0;
-            if (!text || !(std::istringstream(*text) >> ran >> queued)) continue;
+            const std::string text = read_kernel_file(folder + thread + "/schedstat").value_or("");
+            const auto ran = number_in_column(text, 0);
+            const auto queued = number_in_column(text, 1);
+            if (!ran || !queued) continue;
             sample[thread] = {
-                process, std::chrono::nanoseconds(ran), std::chrono::nanoseconds(queued),
+                process, std::chrono::nanoseconds(*ran), std::chrono::nanoseconds(*queued),
                 throttling.group, throttling.periods};
         }
     }

@@ -11,8 +11,8 @@
 #include <unistd.h>
 
 #include <promtact/base/error_text.hpp>
+#include <promtact/base/kernel_text.hpp>
 #include <promtact/base/mount_table.hpp>
-#include <promtact/base/read_file.hpp>
 #include <promtact/sandbox/layer.hpp>
 
 #include "outside_files_internal.hpp"
@@ -80,8 +80,7 @@ Result<void> OutsideFiles::move_to(
         top_ = UniqueFd(::open("/", O_PATH | O_CLOEXEC));
         if (in_root) return {};
         PROMTACT_TRY_ASSIGN(
-            const std::string table,
-            read_text_file("/proc/thread-self/mountinfo", Bytes{64U << 20}));
+            const std::string table, read_kernel_file("/proc/thread-self/mountinfo"));
         PROMTACT_TRY_ASSIGN(const std::vector<Mount> mounts, parse_mounts(table));
         for (const Mount& mount : mounts) {
             const std::string& path = mount.mount_point;

@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <algorithm>
-#include <fstream>
-#include <string>
 #include <thread>
 
 #include <promtact/base/control_groups.hpp>
 #include <promtact/base/job_limits.hpp>
+#include <promtact/base/procfs.hpp>
 
 #include "headroom_internal.hpp"
 
@@ -16,13 +15,9 @@ HostUse HostUse::now(const SystemRoots& roots) {
     HostUse use{.available_kib = available_memory(roots).value_or(0) >> 10};
     // The idle time of CPUs that are not ours is no room for us.
     if (default_jobs(roots) < std::thread::hardware_concurrency()) return use;
-    std::string word;
-    std::ifstream times(roots.proc + "/stat");
-    times >> word;
-    for (std::uint64_t column = 0, ticks = 0; column < 8 && times >> ticks; ++column) {
-        use.all_ticks += ticks;
-        if (column != 3 && column != 4) use.busy_ticks += ticks; // not idle or iowait
-    }
+    const CpuTimes cpus = read_cpu_times("cpu", roots).value_or(CpuTimes{});
+    use.busy_ticks = cpus.busy();
+    use.all_ticks = cpus.busy() + cpus.idle;
     return use;
 }
 

@@ -21,7 +21,8 @@
 #include <unistd.h>
 
 #include <promtact/base/choice.hpp>
-#include <promtact/base/numbers.hpp>
+#include <promtact/base/kernel_text.hpp>
+#include <promtact/base/procfs.hpp>
 
 #include "media_internal.hpp"
 #include "server_internal.hpp"
@@ -36,17 +37,11 @@ constexpr double cache_forever = 1e9;
 // and its pidfd fires only after that, so look at its flags and pending signals instead.
 void exit_if_owner_is_dying(int owner_stat) {
     std::array<char, 1024> buffer{};
-    const ssize_t got = ::pread(owner_stat, buffer.data(), buffer.size(), 0);
-    if (got <= 0) ::_exit(0);
-    const std::string_view line(buffer.data(), static_cast<std::size_t>(got));
-    const auto field = [line](int number) { // numbered as in proc(5)
-        std::size_t at = line.rfind(')');
-        for (int passed = 2; passed < number; ++passed)
-            at = line.find(' ', at) + 1;
-        return parse_u64(line.substr(at, line.find(' ', at) - at)).value_or(0);
-    };
+    const auto owner = parse_task_stat(reread(owner_stat, buffer));
     constexpr std::uint64_t exiting = 4; // PF_EXITING
-    if ((field(9) & exiting) != 0 || (field(31) >> (SIGKILL - 1) & 1U) != 0) ::_exit(0);
+    if (!owner || (owner->flags & exiting) != 0 ||
+        (owner->pending_signals >> (SIGKILL - 1) & 1U) != 0)
+        ::_exit(0);
 }
 
 class Server {

@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/kernel_text.hpp>
 #include <promtact/durability/rootless.hpp>
 #include <promtact/sandbox/rootless.hpp>
 
@@ -80,8 +80,7 @@ Result<std::string> adapt_to_user(Plan& plan, bool chosen) {
         return Error{Errc::denied, 0, "the model needs root, or permission to open /dev/fuse"};
     }
     const bool restricted =
-        read_text_file("/proc/sys/kernel/apparmor_restrict_unprivileged_userns", Bytes{16})
-            .value_or("") == "1\n";
+        read_number("/proc/sys/kernel/apparmor_restrict_unprivileged_userns") == 1U;
     const char* hint = restricted
                            ? ". AppArmor restricts them here, as Ubuntu 24.04 does: use sudo, or "
                              "set the sysctl kernel.apparmor_restrict_unprivileged_userns to 0"

@@ -25,6 +25,7 @@
 #include <promtact/base/ignored_signals.hpp>
 #include <promtact/base/list_directory.hpp>
 #include <promtact/base/numbers.hpp>
+#include <promtact/base/procfs.hpp>
 #include <promtact/base/registers.hpp>
 #include <promtact/base/seccomp_filter.hpp>
 

@@ -10,6 +10,7 @@
 #include <sys/syscall.h>
 
 #include <promtact/base/error_text.hpp>
+#include <promtact/base/procfs.hpp>
 
 #include "../recorder/threads_internal.hpp"
 #include "handlers_internal.hpp"

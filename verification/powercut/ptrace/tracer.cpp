@@ -15,6 +15,7 @@
 
 #include <climits>
 
+#include <promtact/base/procfs.hpp>
 #include <promtact/base/registers.hpp>
 #include <promtact/base/seccomp_filter.hpp>
 

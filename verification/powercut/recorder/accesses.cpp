@@ -7,6 +7,7 @@
 #include <cerrno>
 #include <utility>
 
+#include <promtact/base/procfs.hpp>
 #include <promtact/posix/blocks.hpp>
 #include <promtact/posix/model.hpp>
 

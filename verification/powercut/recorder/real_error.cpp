@@ -19,6 +19,7 @@
 #include <unistd.h>
 
 #include <promtact/base/assert.hpp>
+#include <promtact/base/procfs.hpp>
 #include <promtact/posix/real_error.hpp>
 
 #include "error_injector_internal.hpp"

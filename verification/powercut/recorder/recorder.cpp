@@ -13,6 +13,7 @@
 
 #include <promtact/base/assert.hpp>
 #include <promtact/base/durations.hpp>
+#include <promtact/base/procfs.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/base/unique_fd.hpp>
 #include <promtact/posix/model.hpp>

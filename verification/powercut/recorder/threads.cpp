@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <algorithm>
-#include <charconv>
 #include <chrono>
 #include <cinttypes>
 #include <csignal>
@@ -12,20 +11,12 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include <fmt/format.h>
-
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/kernel_text.hpp>
+#include <promtact/base/procfs.hpp>
 
 #include "threads_internal.hpp"
 
 namespace promtact::posix {
-namespace {
-
-std::string thread_file(int thread, std::string_view name) {
-    return read_text_file(fmt::format("/proc/{}/{}", thread, name), Bytes{1U << 20}).value_or("");
-}
-
-} // namespace
 
 bool BlockedCall::has_one_buffer() const noexcept {
     return number == SYS_read || number == SYS_write || number == SYS_pread64 ||
@@ -41,10 +32,11 @@ bool BlockedCall::transfers() const noexcept {
 
 std::optional<BlockedCall> blocked_call(int thread) {
     // The request can arrive before its thread has gone to sleep.
-    std::string text = thread_file(thread, "syscall");
+    const std::string file = proc_folder(thread) + "/syscall";
+    std::string text = read_kernel_file(file).value_or("");
     for (int naps = 0; text.starts_with("running") && naps < 100'000; ++naps) {
         std::this_thread::sleep_for(std::chrono::microseconds(10));
-        text = thread_file(thread, "syscall");
+        text = read_kernel_file(file).value_or("");
     }
     BlockedCall call;
     const int fields = std::sscanf(
@@ -55,18 +47,8 @@ std::optional<BlockedCall> blocked_call(int thread) {
     return fields == 6 && call.stack != 0 ? std::optional(call) : std::nullopt;
 }
 
-std::optional<std::uint64_t> thread_status(int thread, std::string_view field, int base) {
-    const std::string text = thread_file(thread, "status");
-    const std::size_t line = text.find(fmt::format("\n{}:\t", field));
-    if (line == std::string::npos) return std::nullopt;
-    const std::size_t end = text.find('\n', line + 1);
-    std::uint64_t number = 0;
-    std::from_chars(&text[text.rfind('\t', end) + 1], &text[text.size()], number, base);
-    return number;
-}
-
 bool is_runnable(int thread) {
-    return thread_file(thread, "status").find("\nState:\tR") != std::string::npos;
+    return thread_state(thread) == 'R';
 }
 
 bool is_our_thread(int thread) {

@@ -27,8 +27,6 @@ struct BlockedCall {
 /// The call in which a thread waits for the server. Empty for a worker of the kernel.
 /// Requires: the thread has made a request that it will wait for
 std::optional<BlockedCall> blocked_call(int thread);
-/// The last number of a line of /proc/THREAD/status. Empty if the thread is gone.
-std::optional<std::uint64_t> thread_status(int thread, std::string_view field, int base = 10);
 /// Whether the thread runs, or waits only for a CPU.
 bool is_runnable(int thread);
 /// Whether the thread exists in this process.

@@ -8,6 +8,7 @@
 #include <cstring>
 #include <utility>
 
+#include <promtact/base/procfs.hpp>
 #include <promtact/posix/tree.hpp>
 
 #include "../recorder/threads_internal.hpp"

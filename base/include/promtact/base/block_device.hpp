@@ -44,18 +44,6 @@ Result<BlockDeviceFacts> read_block_device(DeviceNumber number, const SystemRoot
 /// By kernel name: "vda1".
 Result<BlockDeviceFacts> find_block_device(const std::string& name, const SystemRoots& roots = {});
 
-/// Cumulative counters of a whole disk. Source: Documentation/block/stat.rst
-struct BlockCounters {
-    std::uint64_t writes = 0;
-    std::uint64_t write_bytes = 0;
-    /// Flush requests the device completed; nullopt before Linux 5.5. The block layer merges
-    /// concurrent flushes, and bio-based drivers (dm, md, zram) do not count them.
-    std::optional<std::uint64_t> flushes{};
-};
-
-/// disk: BlockDeviceFacts::disk, since flushes are counted for whole disks only.
-Result<BlockCounters> read_block_counters(const std::string& disk, const SystemRoots& roots = {});
-
 /// The filesystem that carries an open file, and the block device below it.
 struct FileLocation {
     Mount mount{};

@@ -31,6 +31,8 @@ class ControlGroups {
     limit(std::string_view file, std::string_view controller, std::string_view legacy_file) const;
     /// The CPU time that the group may use, in millionths of a CPU. Empty without a limit.
     [[nodiscard]] std::optional<std::uint64_t> cpu_quota_ppm() const;
+    /// For how long CPU quotas have stopped the group and its ancestors. Empty if none says.
+    [[nodiscard]] std::optional<std::uint64_t> throttled_ns() const;
 
   private:
     [[nodiscard]] std::string directory(const Mount& top, std::string_view controller) const;

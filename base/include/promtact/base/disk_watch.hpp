@@ -25,10 +25,6 @@ struct DiskTraffic {
 /// Later minus earlier; a counter that went backwards (a device was re-made) counts as 0.
 DiskTraffic operator-(const DiskTraffic& later, const DiskTraffic& earlier) noexcept;
 
-/// The names in /sys/block that count a disk's requests. With native NVMe multipath, those of
-/// nvme0n1 are one hidden disk per controller, such as nvme0c0n1. Any other disk counts its own.
-std::vector<std::string> counting_disks(const std::string& disk, const SystemRoots& roots = {});
-
 /// Whether the kernel queues a disk's requests, and so counts its flushes. Drivers such as md, most
 /// of dm, pmem and ZFS volumes have no queue.
 bool has_request_queue(const std::string& disk, const SystemRoots& roots = {});
