@@ -12,7 +12,6 @@ set(commands
     commands/client/backup.cpp
     commands/client/cluster.cpp
     commands/client/ctl.cpp
-    commands/client/ctl_numeric.cpp
     commands/client/status.cpp
     commands/client/target.cpp
     commands/mutants.cpp

@@ -114,7 +114,7 @@ Result<void> Connection::pump(Deadline deadline) {
 Result<std::optional<wire::Response>> Connection::next() {
     PROMTACT_TRY_ASSIGN(const auto frame, wire::parse_frame(input()));
     if (!frame) return std::optional<wire::Response>{};
-    if (frame->kind != wire::FrameKind::response || frame->version != wire::protocol_version)
+    if (frame->kind != wire::FrameKind::response)
         return Error{Errc::format, 0, address_ + " is not a client port"};
     PROMTACT_TRY_ASSIGN(wire::Response response, wire::decode_response(frame->payload));
     consume(frame->size());

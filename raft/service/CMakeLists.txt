@@ -38,7 +38,7 @@ target_compile_definitions(promtact_raft_service PRIVATE ASIO_STANDALONE ASIO_DI
 promtact_library(service_sim UNIT raft/service/sim SOURCES
   sim/accidents.cpp sim/admin.cpp sim/audit.cpp sim/ballast.cpp sim/caller.cpp sim/conduct.cpp sim/drive.cpp
   sim/machine.cpp sim/nemesis.cpp sim/probes.cpp sim/process.cpp sim/protocol.cpp sim/sim_host.cpp sim/users.cpp
-  sim/copies.cpp sim/durability.cpp sim/rollback.cpp sim/tampering.cpp sim/version1.cpp
+  sim/copies.cpp sim/durability.cpp sim/rollback.cpp sim/tampering.cpp
   sim/archive.cpp sim/upgrades.cpp sim/rewind.cpp sim/machine_clients.cpp sim/machine_oracle.cpp
   DEPENDS promtact::sim_main promtact::raft_service PRIVATE promtact::client promtact::raft_kv promtact::raft_store)
 # The simulator with a copy of disk/ and replica/ that counts its lines, for tools/run_coverage.sh.

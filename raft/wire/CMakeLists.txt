@@ -2,7 +2,6 @@
 # Copyright the Promtact authors
 promtact_library(raft_wire UNIT raft/wire SOURCES
   certificates.cpp client.cpp cluster_file.cpp frame.cpp identity.cpp lookup.cpp peer.cpp tls.cpp trust.cpp
-  version1.cpp
   DEPENDS promtact::base promtact::raft PRIVATE OpenSSL::SSL OpenSSL::Crypto Threads::Threads)
 promtact_test(raft_wire FILES cluster_file_test.cpp codec_test.cpp tls_test.cpp
   DEPENDS promtact::raft_wire allocation_peak)

@@ -6,7 +6,6 @@
 #include <promtact/base/text.hpp>
 #include <promtact/wire/client.hpp>
 #include <promtact/wire/peer.hpp>
-#include <promtact/wire/version1.hpp>
 
 #include "hostile_bytes.hpp"
 #include "test_paths.hpp"
@@ -165,21 +164,6 @@ TEST(WireCodec, FalseLengthsAllocateLittle) {
     EXPECT_LT(peak(framed(Request{.op = Op::put, .key = "k"}), decode_request), 16'384U);
     EXPECT_LT(peak(framed(full_response()), decode_response), 16'384U);
     EXPECT_LT(peak(framed(random_message(3)), decode_message), 16'384U);
-}
-
-TEST(WireCodec, Version1MatchesTheGoImplementationsBytes) {
-    const v1::Request put{v1::Op::put, 8, 9, 10, 11};
-    EXPECT_EQ(
-        strings::hex(framed(put)),
-        "4859505201000200280000000de847e7"
-        "0100000000000000080000000000000009000000000000000a000000000000000b00000000000000");
-    EXPECT_EQ(*v1::decode_request(payload(framed(put))), put);
-    const v1::Response response{v1::Status::not_found, 2, 3, 5, 6};
-    EXPECT_EQ(
-        strings::hex(payload(framed(response))),
-        "0400000002000000030000000000000005000000000000000600000000000000");
-    EXPECT_EQ(*v1::decode_response(payload(framed(response))), response);
-    EXPECT_FALSE(v1::decode_request(payload(framed(v1::Request{v1::Op{5}}))));
 }
 
 } // namespace codec_test

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <algorithm>
+#include <array>
 #include <string>
 
 #include <promtact/base/bytes.hpp>
 #include <promtact/base/crc32c.hpp>
+#include <promtact/wire/codec.hpp>
 #include <promtact/wire/frame.hpp>
 
 namespace promtact::wire {
@@ -17,14 +19,11 @@ struct Header {
     static constexpr std::size_t checksum = 12;
 };
 
-constexpr std::string_view magic_of(std::uint16_t version) {
-    return version == 1 ? "HYPR" : "PRMT";
-}
+constexpr std::string_view frame_magic = "PRMT";
+constexpr std::string_view version1_magic = "HYPR";
 
-/// Version 1 leaves its header unprotected.
-std::uint32_t frame_checksum(std::span<const std::byte> frame, std::uint16_t version) {
-    const std::uint32_t head = version == 1 ? 0 : crc32c(frame.first(Header::checksum));
-    return crc32c_extend(head, frame.subspan(frame_header_bytes));
+std::uint32_t frame_checksum(std::span<const std::byte> frame) {
+    return crc32c_extend(crc32c(frame.first(Header::checksum)), frame.subspan(frame_header_bytes));
 }
 
 } // namespace
@@ -32,13 +31,13 @@ std::uint32_t frame_checksum(std::span<const std::byte> frame, std::uint16_t ver
 Result<std::optional<Frame>>
 parse_frame(std::span<const std::byte> input, std::size_t payload_max) {
     const std::string_view magic = text_of(input).substr(0, Header::version);
-    if (!magic_of(protocol_version).starts_with(magic) && !magic_of(1).starts_with(magic)) {
+    if (!frame_magic.starts_with(magic) && !version1_magic.starts_with(magic)) {
         const bool tls = magic.starts_with("\x16\x03") || magic.starts_with("\x15\x03");
         return Error{Errc::format, 0, tls ? "only one side uses TLS" : "not a Promtact frame"};
     }
     if (input.size() < frame_header_bytes) return std::optional<Frame>();
     const auto version = load_le<std::uint16_t>(input, Header::version);
-    if (version < 1 || version > protocol_version || magic != magic_of(version)) {
+    if (version != protocol_version || magic != frame_magic) {
         return Error{
             Errc::unsupported, 0,
             "protocol version " + std::to_string(version) + " is not supported"};
@@ -55,9 +54,9 @@ parse_frame(std::span<const std::byte> input, std::size_t payload_max) {
     }
     if (input.size() < frame_header_bytes + length) return std::optional<Frame>();
     const auto frame = input.first(frame_header_bytes + length);
-    if (frame_checksum(frame, version) != load_le<std::uint32_t>(input, Header::checksum))
+    if (frame_checksum(frame) != load_le<std::uint32_t>(input, Header::checksum))
         return Error{Errc::corrupt, 0, "frame checksum mismatch"};
-    return std::optional(Frame{version, static_cast<FrameKind>(kind), frame.last(length)});
+    return std::optional(Frame{static_cast<FrameKind>(kind), frame.last(length)});
 }
 
 std::size_t begin_frame(Bytes& out) {
@@ -65,14 +64,24 @@ std::size_t begin_frame(Bytes& out) {
     return out.size() - frame_header_bytes;
 }
 
-void end_frame(Bytes& out, std::size_t start, FrameKind kind, std::uint16_t version) {
+void end_frame(Bytes& out, std::size_t start, FrameKind kind) {
     const auto frame = std::span(out).subspan(start);
     const auto length = static_cast<std::uint32_t>(frame.size() - frame_header_bytes);
-    std::ranges::copy(bytes_of(magic_of(version)), frame.begin());
-    store_le<std::uint16_t>(frame, Header::version, version);
+    std::ranges::copy(bytes_of(frame_magic), frame.begin());
+    store_le<std::uint16_t>(frame, Header::version, protocol_version);
     store_le<std::uint16_t>(frame, Header::kind, static_cast<std::uint16_t>(kind));
     store_le<std::uint32_t>(frame, Header::length, length);
-    store_le<std::uint32_t>(frame, Header::checksum, frame_checksum(frame, version));
+    store_le<std::uint32_t>(frame, Header::checksum, frame_checksum(frame));
+}
+
+void refuse_version1(std::span<const std::byte> input, Bytes& out) {
+    if (!text_of(input).starts_with(version1_magic)) return;
+    constexpr std::array<std::byte, 32> invalid{std::byte{3}}; // the other fields are 0
+    Writer io(out);
+    io.raw(bytes_of(version1_magic));
+    // The header has version 1, kind 3 (response) and a checksum of the payload alone.
+    io(std::uint32_t{0x0003'0001}, static_cast<std::uint32_t>(invalid.size()), crc32c(invalid));
+    io.raw(invalid);
 }
 
 } // namespace promtact::wire

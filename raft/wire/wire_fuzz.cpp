@@ -9,14 +9,13 @@
 #include <promtact/raft/memory_store.hpp>
 #include <promtact/wire/client.hpp>
 #include <promtact/wire/peer.hpp>
-#include <promtact/wire/version1.hpp>
 
 namespace promtact::wire {
 namespace {
 
 using Input = std::span<const std::byte>;
 
-/// Version 2 has one encoding per value. Version 1 ignores its padding.
+/// Each value has one encoding.
 void round_trip(auto decode, Input payload) {
     const auto value = decode(payload);
     if (!value) return;
@@ -24,7 +23,7 @@ void round_trip(auto decode, Input payload) {
     encode(*value, bytes);
     const Frame frame = parse_frame(bytes, bytes.size())->value();
     PROMTACT_ASSERT(decode(frame.payload).has_value());
-    PROMTACT_ASSERT(frame.version == 1 || std::ranges::equal(frame.payload, payload));
+    PROMTACT_ASSERT(std::ranges::equal(frame.payload, payload));
 }
 
 /// A report may lack its list of instances, and may be followed by bytes of a later release.
@@ -64,8 +63,6 @@ void try_payload(Input payload) {
     round_trip(decode_hello, payload);
     round_trip_report(payload);
     round_trip(decode_message, payload);
-    round_trip(v1::decode_request, payload);
-    round_trip(v1::decode_response, payload);
     if (const auto message = decode_message(payload)) {
         deliver(*message, raft::make_configuration({1, 2, 3}));
         deliver(*message, raft::make_configuration({1}, {2, 3}));

@@ -16,7 +16,6 @@
 #include <promtact/harness/word.hpp>
 
 #include "commands/client/commands.hpp"
-#include "commands/client/ctl_numeric.hpp"
 
 namespace promtact::harness {
 namespace remote {
@@ -57,17 +56,15 @@ constexpr Verb verbs[] = {
 constexpr std::string_view ctl_footer = R"(
 Without --config or --address, the address is 127.0.0.1:9201. Put -- before a key or value that
 begins with a dash. `command` and `query` are for a server with your own state machine, and print
-its reply. Without an operation word, ctl sends one version 1 request to one node; its client id
-is random unless --client or --request is given.
+its reply. The default operation is status.
 
 examples:
   promtact ctl -c demo/cluster.json put greeting hello
   promtact ctl -c demo/cluster.json range --prefix user/ --json
-  promtactctl --address 127.0.0.1:9201 --operation put --key 10 --value 11
 
 exit codes:
   0   done
-  1   get: no such key; version 1: transport error
+  1   get: no such key
   2   bad arguments or cluster file
   3   refused, or the comparison failed; nothing was changed
   4   no member could be reached; nothing was changed
@@ -105,24 +102,13 @@ class Ctl {
     Result<int> run(std::span<const std::string> arguments) {
         add_flags();
         if (const auto exit = flags_.parse(arguments)) return *exit;
-        // The version 1 form has no cluster file, so `ctl -c FILE` alone can show the table.
-        if (words_.empty() && flags_.given("config") && !flags_.given("operation"))
-            words_ = {"status"};
-        Verb verb{.name = "a version 1 request", .flags = "operation client request key value"};
-        const bool numeric = words_.empty();
-        if (numeric) {
-            PROMTACT_TRY(only_flags(flags_, {"json"}, "", verb.name));
-        } else {
-            PROMTACT_TRY_ASSIGN(verb, take_verb());
-        }
+        if (words_.empty()) words_ = {"status"};
+        PROMTACT_TRY_ASSIGN(const Verb verb, take_verb());
         PROMTACT_TRY(only_flags(
-            flags_,
-            {"hex", "value-file", "stale", "raw", "prefix", "limit", "force", "operation", "client",
-             "request", "key", "value"},
-            verb.flags, verb.name));
+            flags_, {"hex", "value-file", "stale", "raw", "prefix", "limit", "force"}, verb.flags,
+            verb.name));
         if (raw_ && (json_ || hex_)) return usage_error("--raw excludes --json and --hex");
         PROMTACT_TRY(target_.resolve());
-        if (numeric) return numeric_.run(flags_, target_.options);
         if (verb.op == Op::status) {
             PROMTACT_TRY(
                 (verb.name == "status" ? print_status : print_members)(target_.options, json_));
@@ -154,7 +140,6 @@ class Ctl {
         flags_.text("prefix=KEY", prefix_, "range: only keys that begin with this");
         flags_.number("limit", limit_, 0, UINT32_MAX, "range: number of keys (0: all)");
         flags_.flag("force", request_.force, "skip the safety checks of a membership change");
-        numeric_.add_flags(flags_);
         flags_.common({"c", "address", "timeout", "json", "stale", "prefix", "limit"});
         std::string footer = "operations:\n";
         for (const Verb& verb : verbs) {
@@ -322,7 +307,6 @@ class Ctl {
 
     FlagSet flags_{"promtact ctl", "Reads, writes and administers a running cluster."};
     Target target_{};
-    NumericForm numeric_{};
     std::vector<std::string> words_{};
     wire::Request request_{};
     std::string value_file_{};

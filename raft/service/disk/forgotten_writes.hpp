@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// A Bloom filter of the version 1 requests whose records were evicted. It never misses one, so a
-// late retry is refused instead of applied again. Its size is fixed; as it fills, it also refuses
-// some new requests.
+// A Bloom filter of the version 1 requests whose records were evicted. Only releases up to 0.9.0
+// consult it, to refuse a late retry. It is kept up to date because such a member can receive our
+// snapshot during a rolling upgrade, or open it after a downgrade.
 #pragma once
 
 #include <array>
@@ -33,17 +33,6 @@ class ForgottenWrites {
             if ((last >> level & 1U) != 0) insert({client, level, last >> level});
     }
 
-    /// Requires: request > 0
-    [[nodiscard]] bool may_contain(std::uint64_t client, std::uint64_t request) const {
-        if (bits_.empty() || !contains({client, any_request, 0})) return false;
-        // request - 1 is below `last` if, at the highest bit in which they differ, it has the 0.
-        for (std::uint64_t level = 0; level < 64; ++level) {
-            const std::uint64_t prefix = (request - 1) >> level;
-            if ((prefix & 1U) == 0 && contains({client, level, prefix | 1U})) return true;
-        }
-        return false;
-    }
-
     /// Empty until the first add(), then filter_bytes long.
     [[nodiscard]] const std::string& bits() const noexcept { return bits_; }
 
@@ -64,12 +53,6 @@ class ForgottenWrites {
     void insert(const Key& key) {
         for (const std::size_t bit : positions(key))
             bits_[bit / 8] = static_cast<char>(bits_[bit / 8] | 1 << bit % 8);
-    }
-    [[nodiscard]] bool contains(const Key& key) const {
-        bool all = true;
-        for (const std::size_t bit : positions(key))
-            all = all && (bits_[bit / 8] >> bit % 8 & 1) != 0;
-        return all;
     }
 
     std::string bits_{};

@@ -41,14 +41,6 @@ Result<void> note_address(const raft::Entry& entry, AddressBook& book) {
     return {};
 }
 
-wire::Bytes version1_command(const wire::v1::Request& request) {
-    wire::Bytes command;
-    wire::Writer out(command);
-    out(version1_tag, request.op == wire::v1::Op::put, request.client, request.request, request.key,
-        request.value);
-    return command;
-}
-
 Result<kv::Answer> State::apply(const raft::Entry& entry) {
     extend_lineage(lineage, entry);
     if (entry.kind != raft::EntryKind::command) {
@@ -56,31 +48,14 @@ Result<kv::Answer> State::apply(const raft::Entry& entry) {
         machine->skip_to(entry.index);
         return kv::Answer{};
     }
-    if (!entry.data.empty() && entry.data[0] == std::byte{version1_tag})
-        return apply_version1(entry);
+    if (!entry.data.empty() && entry.data[0] == std::byte{version1_tag}) {
+        PROMTACT_TRY(apply_version1(entry));
+        return kv::Answer{};
+    }
     return machine->apply(entry.index, entry.data);
 }
 
-std::optional<kv::Answer> State::recorded(const LastWrite& write) const {
-    const auto last = last_writes_.find(write.client);
-    if (last == last_writes_.end() || write.request > last->second.request) return std::nullopt;
-    if (write.content != last->second.content)
-        return kv::Answer{.status = kv::Status::stale_request};
-    return kv::Answer{.duplicate = true, .value = std::to_string(last->second.value)};
-}
-
-std::optional<kv::Answer> State::repeated(const wire::v1::Request& request) const {
-    if (last_writes_.contains(request.client)) {
-        return recorded(
-            {.client = request.client,
-             .request = request.request,
-             .content = digest128(version1_command(request)).low});
-    }
-    if (!forgotten_.may_contain(request.client, request.request)) return std::nullopt;
-    return kv::Answer{.status = kv::Status::stale_request};
-}
-
-Result<kv::Answer> State::apply_version1(const raft::Entry& entry) {
+Result<void> State::apply_version1(const raft::Entry& entry) {
     bool put = false;
     std::uint64_t key = 0;
     LastWrite write{.index = entry.index, .content = digest128(entry.data).low};
@@ -88,9 +63,10 @@ Result<kv::Answer> State::apply_version1(const raft::Entry& entry) {
     in(put, write.client, write.request, key, write.value);
     PROMTACT_TRY(in.finish("a version 1 log entry"));
 
-    if (auto answer = recorded(write)) {
+    const auto last = last_writes_.find(write.client);
+    if (last != last_writes_.end() && write.request <= last->second.request) {
         machine->skip_to(entry.index);
-        return std::move(*answer);
+        return {};
     }
     wire::Bytes command;
     kv::encode(
@@ -102,7 +78,7 @@ Result<kv::Answer> State::apply_version1(const raft::Entry& entry) {
     PROMTACT_TRY_ASSIGN(const kv::Answer answer, machine->apply(entry.index, command));
     if (!put) write.value = parse_u64(answer.value).value_or(0);
     remember(write);
-    return kv::Answer{.value = std::to_string(write.value)};
+    return {};
 }
 
 void State::remember(const LastWrite& write) {

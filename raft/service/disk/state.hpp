@@ -13,8 +13,8 @@
 
 #include <promtact/raft/entries.hpp>
 #include <promtact/wal/snapshot_reader.hpp>
+#include <promtact/wire/frame.hpp>
 #include <promtact/wire/identity.hpp>
-#include <promtact/wire/version1.hpp>
 
 #include "disk/forgotten_writes.hpp"
 #include "disk/lineage.hpp"
@@ -29,8 +29,6 @@ using AddressBook = std::map<std::uint64_t, wire::Member>;
 wire::Bytes address_context(const wire::Member& member);
 /// Records the address that a configuration entry carries; ignores other entries.
 Result<void> note_address(const raft::Entry& entry, AddressBook& book);
-/// The log entry for a version 1 put or delete.
-wire::Bytes version1_command(const wire::v1::Request& request);
 
 /// Version 1 clients whose last write is kept.
 inline constexpr std::size_t version1_clients_max = 65'536;
@@ -48,10 +46,6 @@ class State {
     /// Errors: format, corrupt (an entry that this program cannot apply; the member must stop)
     Result<kv::Answer> apply(const raft::Entry& entry);
 
-    /// The answer to a version 1 write that must not be proposed, because it has or may have been
-    /// applied. The leader decides this, since earlier releases apply such an entry again.
-    [[nodiscard]] std::optional<kv::Answer> repeated(const wire::v1::Request& request) const;
-
     /// Starts a point-in-time snapshot. Entries may be applied while it is read.
     void begin_snapshot(Worker& worker);
     /// The next piece, valid until the next call; empty at the end.
@@ -63,8 +57,8 @@ class State {
 
   private:
     friend class StateLoader;
-    /// Version 1 clients pick their own ids and have one request in flight, so they cannot use
-    /// kv sessions. The last write of each is remembered instead.
+    /// Releases up to 0.9.0 log the writes of version 1 clients, which have no sessions. The last
+    /// write of each is remembered, so that an entry that repeats it has no effect.
     struct LastWrite {
         std::uint64_t client = 0;
         std::uint64_t request = 0;
@@ -73,8 +67,7 @@ class State {
         std::uint64_t content = 0; // hash of the request, which tells a retry from a reused id
     };
 
-    [[nodiscard]] std::optional<kv::Answer> recorded(const LastWrite& write) const;
-    Result<kv::Answer> apply_version1(const raft::Entry& entry);
+    Result<void> apply_version1(const raft::Entry& entry);
     void remember(const LastWrite& write);
 
     std::map<std::uint64_t, LastWrite> last_writes_{};      // by client

@@ -140,10 +140,10 @@ Result<std::size_t> Server::consume(const ConnectionRef& c, std::span<const std:
     }
     while (used < bytes.size()) {
         const bool hello = c->port == Port::peer && !c->introduced;
-        PROMTACT_TRY_ASSIGN(
-            const auto frame,
-            wire::parse_frame(
-                bytes.subspan(used), hello ? hello_bytes_max : wire::payload_bytes_max));
+        const auto rest = bytes.subspan(used);
+        auto parsed = wire::parse_frame(rest, hello ? hello_bytes_max : wire::payload_bytes_max);
+        if (!parsed && c->port == Port::client) wire::refuse_version1(rest, c->output);
+        PROMTACT_TRY_ASSIGN(const auto frame, std::move(parsed));
         if (!frame) break;
         used += frame->size();
         c->completed = true;
@@ -164,7 +164,7 @@ Result<std::size_t> Server::consume(const ConnectionRef& c, std::span<const std:
 
 bool Server::refuse_administration(const ConnectionRef& c, const wire::Frame& frame) {
     constexpr std::size_t op_offset = sizeof(wire::Request::id);
-    if (!c->tls || frame.version == 1 || frame.payload.size() <= op_offset) return false;
+    if (!c->tls || frame.payload.size() <= op_offset) return false;
     const auto op = static_cast<wire::Op>(frame.payload[op_offset]);
     if (!is_administration(op)) return false;
     const std::string& name = c->tls->remote_name();

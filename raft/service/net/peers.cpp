@@ -182,8 +182,6 @@ void Server::note_remote_peer(const Connection& c) {
 
 Result<void> Server::on_peer_frame(const ConnectionRef& c, const wire::Frame& frame) {
     using Kind = wire::FrameKind;
-    if (frame.version != wire::protocol_version)
-        return Error{Errc::unsupported, 0, "peers must use protocol version 2"};
     if (c->introduced && (frame.kind == Kind::message || frame.kind == Kind::ping))
         return node_->on_peer_frame(c->id, frame);
     if (c->introduced || frame.kind != Kind::hello)

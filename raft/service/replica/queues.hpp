@@ -27,7 +27,6 @@ struct Caller {
     ConnectionId connection = 0;
     std::uint64_t id = 0;
     wire::Op op = wire::Op::status;
-    bool version1 = false;
     std::chrono::nanoseconds arrived{};
     bool stale = false;
 };

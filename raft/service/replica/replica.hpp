@@ -161,7 +161,6 @@ class Replica final : public Node {
     void drop_withheld(Time arrived_before);
 
     // requests.cpp
-    void on_version1(Caller caller, const wire::Frame& frame);
     void dispatch(const Caller& caller, wire::Request& request);
     /// Rejects the request if it returns false.
     bool machine_serves(const Caller& caller);

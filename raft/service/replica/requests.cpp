@@ -4,7 +4,6 @@
 // Client reads and writes, from admission to response.
 #include <algorithm>
 
-#include <promtact/base/numbers.hpp>
 #include <promtact/base/text.hpp>
 
 #include "disk/session_ids.hpp"
@@ -55,28 +54,6 @@ wire::Status status_of(kv::Status status) {
     PROMTACT_UNREACHABLE();
 }
 
-wire::v1::Response as_version1(const wire::Response& response, wire::Op op) {
-    using Old = wire::v1::Status;
-    const wire::Status status = response.status;
-    wire::v1::Response old{
-        .status = Old::invalid,
-        .leader = static_cast<std::uint32_t>(response.leader),
-        .request = response.id,
-        .commit = response.index};
-    if (status == wire::Status::not_leader || status == wire::Status::no_leader) {
-        old.status = Old::not_leader;
-    } else if (is_retryable(status)) {
-        old.status = is_outcome_unknown(status) ? Old::timeout : Old::busy;
-    } else if (status == wire::Status::ok && op == wire::Op::get && !response.found) {
-        old.status = Old::not_found;
-    } else if (status == wire::Status::ok) {
-        auto value = parse_u64(response.value); // a version 2 client may have stored text
-        if (value || op != wire::Op::get) old.status = Old::ok;
-        old.value = std::move(value).value_or(0);
-    }
-    return old;
-}
-
 /// Names the limit that the request exceeds; empty if there is none.
 std::string_view exceeded_limit(const wire::Request& request) {
     if (request.op == wire::Op::command)
@@ -95,9 +72,7 @@ std::string_view exceeded_limit(const wire::Request& request) {
 
 void Replica::on_request(ConnectionId client, const wire::Frame& frame) {
     ++in_flight_;
-    Caller caller{
-        .connection = client, .op = wire::Op{}, .version1 = frame.version == 1, .arrived = now()};
-    if (caller.version1) return on_version1(caller, frame);
+    Caller caller{.connection = client, .op = wire::Op{}, .arrived = now()};
     if (frame.payload.size() >= sizeof caller.id)
         caller.id = load_le<std::uint64_t>(frame.payload, 0);
     auto request = wire::decode_request(frame.payload);
@@ -129,34 +104,6 @@ bool Replica::machine_serves(const Caller& caller) {
         "this cluster has the state machine \"" + options_.machine.name + "\", which takes " +
             (of_keys ? "commands and queries" : "operations on keys"));
     return false;
-}
-
-void Replica::on_version1(Caller caller, const wire::Frame& frame) {
-    const auto request = wire::v1::decode_request(frame.payload);
-    if (!request) return reject(caller, Status::invalid);
-    caller.id = request->request;
-    caller.op = static_cast<wire::Op>(request->op); // the four codes are the same
-    if (caller.op == wire::Op::status) return respond(caller, {});
-    if (!machine_serves(caller)) return;
-    if (!leads()) return redirect(caller);
-    if (caller.op == wire::Op::get) {
-        wire::Request get{.op = caller.op, .key = std::to_string(request->key)};
-        return dispatch(caller, get);
-    }
-    if (request->client == 0 || request->request == 0) return reject(caller, Status::invalid);
-    if (auto answer = state_.repeated(*request)) {
-        if (answer->duplicate) ++counters_.duplicates;
-        return respond(
-            caller, {.status = status_of(answer->status), .value = std::move(answer->value)});
-    }
-    // An earlier attempt that is not applied yet must still have its record when this one is.
-    if (core_.log().last() - state_.machine->applied() + writes_.staged().size() >=
-        version1_clients_max)
-        return reject(caller, Status::overloaded);
-    const std::string key = std::to_string(request->key);
-    const std::string value = std::to_string(request->value);
-    if (admit(caller) && fits_quota(caller, {.key = key, .value = value}))
-        stage(caller, version1_command(*request));
 }
 
 bool Replica::admit(const Caller& caller) {
@@ -449,7 +396,6 @@ void Replica::respond(const Caller& caller, wire::Response response) {
     response.leader = core_.leader();
     response.term = core_.term();
     if (response.index == 0) response.index = state_.machine->applied();
-    if (caller.version1) return wire::v1::encode(as_version1(response, caller.op), *out);
     wire::encode(response, *out);
 }
 

@@ -6,22 +6,18 @@
 #include <cerrno>
 #include <utility>
 
-#include "sim/version1.hpp"
-
 namespace promtact::service_sim {
 
 Caller::Caller(
     const World& world, Sockets& sockets, const service::Host& clock, client::Options options,
-    Habits habits)
+    std::uint64_t id)
     : world_(world), sockets_(sockets), clock_(clock), options_(std::move(options)),
-      retrier_(options_), habits_(habits), draws_(world.seed, Draws::Stream::caller, habits.id) {}
+      retrier_(options_), id_(id), draws_(world.seed, Draws::Stream::caller, id) {}
 
 void Caller::call(wire::Request request, Done done) {
     PROMTACT_ASSERT(idle());
     done_ = std::move(done);
     not_before_ = {};
-    // The retrier then opens no session.
-    if (habits_.version1 && request.op != wire::Op::get) request.session = habits_.id;
     retrier_.begin(std::move(request), now());
 }
 
@@ -52,18 +48,8 @@ void Caller::transmit(const wire::Request& request) {
         sent_ = {request.session, request.number};
     ++sent_.attempts;
     wire::Bytes bytes;
-    if (habits_.version1) {
-        if (sent_.number != 0 && sent_.in_doubt) world_.reach(goal::version1);
-        wire::v1::encode(as_version1(request), bytes);
-    } else {
-        wire::encode(request, bytes);
-    }
+    wire::encode(request, bytes);
     send_bytes(sockets_, connection_, bytes);
-    if (!habits_.version1 || sent_.number == 0 || !draws_.one_in(8)) return;
-    // An immediate retry at the same server puts the write into the log twice.
-    sent_.in_doubt = true;
-    disconnect();
-    connect();
 }
 
 void Caller::take(const Sockets::Event& event) {
@@ -78,26 +64,13 @@ void Caller::take(const Sockets::Event& event) {
         input_.insert(input_.end(), bytes.begin(), bytes.end());
         const auto frame = wire::parse_frame(input_);
         if (frame && !*frame) return;
-        auto response = frame ? decode(**frame) : frame.error();
+        auto response = frame ? wire::decode_response((*frame)->payload) : frame.error();
         const bool asked = response && deadline_ && response->id == retrier_.request().id &&
                            (*frame)->size() == input_.size();
         input_.clear();
         if (asked) on_response(std::move(*response));
         if (!asked) world_.violate("a request gets one readable response", retrier_.address());
     }
-}
-
-Result<wire::Response> Caller::decode(const wire::Frame& frame) const {
-    if (!habits_.version1) return wire::decode_response(frame.payload);
-    PROMTACT_TRY_ASSIGN(const auto old, wire::v1::decode_response(frame.payload));
-    wire::Response response = from_version1(old, retrier_.request());
-    // Version 1 does not flag duplicates, so a false "busy" shows only if the client gives up.
-    const bool gives_up = old.status == wire::v1::Status::busy && habits_.id % 2 == 0;
-    // Version 1 has no other word for a put beyond the quota.
-    const bool full = old.status == wire::v1::Status::invalid && world_.quota != 0 &&
-                      retrier_.request().op == wire::Op::put;
-    if (gives_up || full) response.status = wire::Status::refused;
-    return response;
 }
 
 void Caller::on_response(wire::Response response) {
@@ -107,7 +80,7 @@ void Caller::on_response(wire::Response response) {
         return download(std::move(chunk));
     }
     if (sent_.number != 0) check(response);
-    const bool losable = habits_.id != 0 && sent_.number != 0 && world_.reply_lost_every != 0;
+    const bool losable = id_ != 0 && sent_.number != 0 && world_.reply_lost_every != 0;
     if (losable && draws_.one_in(world_.reply_lost_every)) return lose_reply();
     end_attempt(std::move(response));
 }
@@ -170,12 +143,7 @@ void Caller::ask_for_piece() {
     transmit(request);
 }
 
-void Caller::complete(client::Reply reply) {
-    // The retrier does not know of the immediate retries in transmit().
-    if (habits_.version1 && !reply.ok() && sent_.in_doubt && sent_.number != 0 &&
-        sent_.number == retrier_.request().number) {
-        reply.outcome = client::Outcome::unknown;
-    }
+void Caller::complete(const client::Reply& reply) {
     if (std::exchange(downloaded_, std::nullopt)) disconnect();
     deadline_.reset();
     std::exchange(done_, nullptr)(reply);

@@ -21,17 +21,13 @@ class Caller {
   public:
     /// The `value` of a successful backup is the whole file.
     using Done = std::function<void(const client::Reply&)>;
-    struct Habits {
-        std::uint64_t id = 0;  // of a user's client, which may lose replies; 0 for the operator's
-        bool version1 = false; // gets, and puts and deletes with an increasing `number`
-    };
 
+    /// `id` is that of a user's client, which may lose replies, or 0 for the operator's.
     Caller(
         const World& world, Sockets& sockets, const service::Host& clock, client::Options options,
-        Habits habits);
+        std::uint64_t id);
 
     [[nodiscard]] bool idle() const { return !done_; }
-    [[nodiscard]] const Habits& habits() const { return habits_; }
     /// Requires: idle()
     void call(wire::Request request, Done done);
     /// Whether run() has something to do.
@@ -56,13 +52,12 @@ class Caller {
     void ask_for_piece();
     void connect();
     void transmit(const wire::Request& request);
-    [[nodiscard]] Result<wire::Response> decode(const wire::Frame& frame) const;
     void on_response(wire::Response response);
     void lose_reply();
     void check(const wire::Response& response);
     void end_attempt(Result<wire::Response> response);
     void download(client::Reply chunk);
-    void complete(client::Reply reply);
+    void complete(const client::Reply& reply);
     void disconnect();
 
     const World& world_;
@@ -70,7 +65,7 @@ class Caller {
     const service::Host& clock_;
     client::Options options_;
     client::Retrier retrier_;
-    Habits habits_;
+    std::uint64_t id_;
     Draws draws_;
     Done done_{};
 

@@ -44,9 +44,9 @@ class Machine {
     /// SIGTERM.
     void terminate();
 
-    Caller& add_caller(const client::Options& options, Caller::Habits habits = {}) {
+    Caller& add_caller(const client::Options& options, std::uint64_t id = 0) {
         return *callers_.emplace_back(
-            std::make_unique<Caller>(world_, sockets_, host_, options, habits));
+            std::make_unique<Caller>(world_, sockets_, host_, options, id));
     }
     /// Makes it the running_machine().
     void enter();

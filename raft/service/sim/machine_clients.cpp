@@ -15,7 +15,7 @@ MachineClients::MachineClients(
     for (std::uint64_t n = 0; n < count; ++n) {
         Machine& machine = machines[n % machines.size()];
         callers_.emplace_back(
-            machine.id(), &machine.add_caller(user_options(world, machine.id(), n), {.id = n + 1}));
+            machine.id(), &machine.add_caller(user_options(world, machine.id(), n), n + 1));
     }
 }
 

@@ -10,7 +10,6 @@
 #include <utility>
 
 #include <promtact/wire/peer.hpp>
-#include <promtact/wire/version1.hpp>
 
 namespace promtact::service_sim {
 namespace {
@@ -97,13 +96,6 @@ void Prober::malformed_requests() {
         wire::end_frame(frame, start, wire::FrameKind::request);
         expect_frame("a request without a body", frame, {answer});
     }
-    wire::Bytes old;
-    wire::v1::encode(wire::v1::Request{.op = wire::v1::Op::put, .key = 1, .value = 1}, old);
-    const wire::Bytes answer = server_.ask(old);
-    if (answer.empty() ||
-        wire::v1::decode_response((*wire::parse_frame(answer))->payload)->status ==
-            wire::v1::Status::ok)
-        fail("a version 1 put without a client id", "no refusal");
     if (node_.role == "diverged") {
         expect("a stale read", {.op = Op::get, .stale = true, .key = "1"}, {Status::no_leader});
         return;

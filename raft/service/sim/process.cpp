@@ -12,7 +12,6 @@
 #include <promtact/base/log.hpp>
 #include <promtact/base/numbers.hpp>
 #include <promtact/wire/peer.hpp>
-#include <promtact/wire/version1.hpp>
 
 namespace promtact::service_sim {
 namespace {
@@ -23,16 +22,12 @@ constexpr std::size_t backlog_max = 512; // pieces
 
 bool asks_for_backup(const wire::Frame& frame) {
     constexpr std::size_t op_offset = 8;
-    return frame.version != 1 && frame.payload.size() > op_offset &&
+    return frame.payload.size() > op_offset &&
            frame.payload[op_offset] == static_cast<std::byte>(wire::Op::backup);
 }
 
 std::optional<wire::Request> write_in(const wire::Frame& frame) {
     using wire::Op;
-    if (frame.version == 1) {
-        const wire::v1::Op op = wire::v1::decode_request(frame.payload)->op;
-        return op < wire::v1::Op::get ? std::optional(wire::Request{}) : std::nullopt;
-    }
     wire::Request request = wire::decode_request(frame.payload).value_or({});
     const bool writes =
         request.op == Op::put || request.op == Op::remove || request.op == Op::compare_and_set;
@@ -290,12 +285,6 @@ void Process::admit_peer(ConnectionId connection) {
 void Process::note_responses(const Stream& stream) const {
     if (!stream.write || stream.output.empty() || world_.rewound) return;
     const wire::Frame frame = **wire::parse_frame(stream.output);
-    if (frame.version == 1) {
-        const wire::v1::Response response = *wire::v1::decode_response(frame.payload);
-        if (response.status == wire::v1::Status::ok)
-            world_.on_acknowledged(machine_, response.commit, {});
-        return;
-    }
     const wire::Response response = *wire::decode_response(frame.payload);
     if (response.status == wire::Status::ok)
         world_.on_acknowledged(machine_, response.index, *stream.write);

@@ -54,7 +54,8 @@ World world_of(const Scenario& scenario) {
     if (world.rewinds > 0) founders = draws.between(1, world.voters);
     world.founders = sim::setting_of(scenario, "founders", founders);
     world.clients = sim::setting_of(scenario, "clients", 6);
-    world.version1_clients = sim::setting_of(scenario, "version1Clients", 0);
+    // Saved cases may name clients of version 1, which run as ordinary ones.
+    world.clients += sim::setting_of(scenario, "version1Clients", 0);
     world.readers = sim::setting_of(scenario, "readers", 0) != 0;
     world.reply_lost_every = sim::setting_of(scenario, "replyLostEvery", 0);
     world.keys = sim::setting_of(scenario, "keys", 3);
@@ -221,15 +222,15 @@ void Site::attach(SiteEngine& run) {
             run.goals().declare(std::string(name), true);
     }
     for (const std::string_view name :
-         {goal::duplicate,     goal::no_effect,     goal::expired,      goal::backup,
-          goal::installed,     goal::promoted,      goal::removed,      goal::turned_away,
-          goal::restored,      goal::timed_out,     goal::version1,     goal::no_commit,
-          goal::slow_leader,   goal::start_cut,     goal::snapshot_cut, goal::rewritten,
-          goal::rejected,      goal::abandoned,     goal::rebuilt,      goal::leftover,
-          goal::over_quota,    goal::diverged,      goal::salvaged,     goal::audited,
-          goal::clone,         goal::lost_log,      goal::older_copy,   goal::failed_call,
-          goal::several,       goal::rolled_back,   goal::tidied,       goal::rewound_serves,
-          goal::rewound_forks, goal::rewound_waits, goal::rewound}) {
+         {goal::duplicate,     goal::no_effect,    goal::expired,        goal::backup,
+          goal::installed,     goal::promoted,     goal::removed,        goal::turned_away,
+          goal::restored,      goal::timed_out,    goal::no_commit,      goal::slow_leader,
+          goal::start_cut,     goal::snapshot_cut, goal::rewritten,      goal::rejected,
+          goal::abandoned,     goal::rebuilt,      goal::leftover,       goal::over_quota,
+          goal::diverged,      goal::salvaged,     goal::audited,        goal::clone,
+          goal::lost_log,      goal::older_copy,   goal::failed_call,    goal::several,
+          goal::rolled_back,   goal::tidied,       goal::rewound_serves, goal::rewound_forks,
+          goal::rewound_waits, goal::rewound}) {
         run.goals().declare(std::string(name), true);
     }
     run.watch("replicas agree at every index", [this] { return disagreement_; });

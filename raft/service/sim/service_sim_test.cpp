@@ -42,7 +42,7 @@ TEST(ServiceSim, WritesTimeOutAndAreRetriedWhileEveryDiskIsSlow) {
     scenario.steps = 2000;
     scenario.nodes = 3;
     std::erase_if(scenario.settings, [](const auto& one) { return one.name == "varied"; });
-    scenario.expect.goals = {"a write times out at the leader", "a version 1 write is retried"};
+    scenario.expect.goals = {"a write times out at the leader", "a retry gets the stored answer"};
     const DiskParams slow{DiskFault::slow, Ppm(Ppm::one), {FaultDuration::Unit::steps, 90}};
     scenario.faults = {
         {FaultKind::disk, Step(400), Step(1000), {NodeId(1), NodeId(2), NodeId(3)}, {}, slow}};

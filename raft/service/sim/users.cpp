@@ -55,11 +55,10 @@ with_failures(sim::RequestsReport report, const std::map<std::string, std::uint6
 }
 
 Users::Users(const World& world, std::deque<Machine>& machines) : world_(world) {
-    for (std::uint64_t n = 0; n < world.clients + world.version1_clients; ++n) {
+    for (std::uint64_t n = 0; n < world.clients; ++n) {
         Machine& machine = machines[n % machines.size()];
         const client::Options options = user_options(world, machine.id(), n);
-        const Caller::Habits habits{.id = n + 1, .version1 = n >= world.clients};
-        callers_.emplace_back(machine.id(), &machine.add_caller(options, habits));
+        callers_.emplace_back(machine.id(), &machine.add_caller(options, n + 1));
     }
     if (world.varied) {
         ballast_machine_ = machines.back().id();
@@ -95,13 +94,11 @@ void Users::command(std::uint64_t number, const Runs& runs) {
     if (!runs(client.first) || !client.second->idle()) return;
     wire::Request request{
         .op = wire::Op::get, .key = std::to_string(draws.between(1, world_.keys))};
-    if (send_duplicate(*client.second, draws)) return;
     const std::uint64_t kind = draws.between(0, 19);
     std::uint64_t id = 0;
-    if (client.second->habits().version1 && kind >= 9) request.number = number;
     if (kind < 9) {
         id = invoke("read", request.key);
-    } else if (kind == 9 || (kind >= 16 && request.number != 0)) {
+    } else if (kind == 9) {
         request.op = wire::Op::remove;
         id = invoke("erase", request.key);
         const std::uint64_t read = invoke("read", request.key);
@@ -120,23 +117,10 @@ void Users::command(std::uint64_t number, const Runs& runs) {
     call(*client.second, id, request);
 }
 
-/// Every third version 1 client keeps repeating its last acknowledged write, across snapshots and
-/// restarts. That must have no effect, so it stays out of the history.
-bool Users::send_duplicate(Caller& caller, Draws& draws) {
-    const auto last = acknowledged_.find(caller.habits().id);
-    if (last == acknowledged_.end() || last->first % 3 != 0 || draws.one_in(16)) return false;
-    caller.call(last->second, [](const client::Reply&) {});
-    return true;
-}
-
 void Users::call(Caller& caller, std::uint64_t id, const wire::Request& request) {
     ++counts_.asked;
-    const std::uint64_t client = caller.habits().id;
-    if (request.number != 0) acknowledged_.erase(client);
-    caller.call(request, [this, id, client, request](const client::Reply& reply) {
-        if (request.number != 0 && reply.ok()) acknowledged_[client] = request;
-        on_reply(id, request, reply);
-    });
+    caller.call(
+        request, [this, id, request](const client::Reply& reply) { on_reply(id, request, reply); });
 }
 
 void Users::on_reply(std::uint64_t id, const wire::Request& request, const client::Reply& reply) {
@@ -298,13 +282,6 @@ void Users::begin_history(const Values& values) {
     for (auto& [id, call] : open_) {
         call.spans = true;
         record(id, HistoryPhase::invoke, call.arguments);
-    }
-    // The new cluster may not know these writes, so a duplicate can take effect once.
-    for (const auto& [client, write] : acknowledged_) {
-        const bool put = write.op == wire::Op::put;
-        complete(
-            put ? invoke("write", write.key + " " + write.value) : invoke("erase", write.key),
-            HistoryPhase::info);
     }
 }
 

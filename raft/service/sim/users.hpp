@@ -79,7 +79,6 @@ class Users {
     };
 
     void read_locally(Draws& draws, const Runs& runs);
-    bool send_duplicate(Caller& caller, Draws& draws);
     void call(Caller& caller, std::uint64_t id, const wire::Request& request);
     std::uint64_t invoke(std::string function, std::string arguments);
     void complete(std::uint64_t id, HistoryPhase phase, std::string value = {});
@@ -101,10 +100,9 @@ class Users {
     std::map<std::uint64_t, Call> open_{};
     std::uint64_t last_id_ = 0;
     std::set<std::uint64_t> backup_reads_{};
-    std::set<std::string> seen_{};                          // values
-    std::set<std::string> refused_{};                       // values of writes that failed
-    Values latest_{};                                       // what a compare-and-set expects
-    std::map<std::uint64_t, wire::Request> acknowledged_{}; // by version 1 client: its last write
+    std::set<std::string> seen_{};    // values
+    std::set<std::string> refused_{}; // values of writes that failed
+    Values latest_{};                 // what a compare-and-set expects
     std::optional<Backup> backup_{};
     std::uint64_t last_write_ = 0;
     sim::RequestsReport counts_{};

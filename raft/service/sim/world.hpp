@@ -111,7 +111,6 @@ struct World {
     std::uint64_t voters = 0;
     std::uint64_t founders = 0;
     std::uint64_t clients = 0;
-    std::uint64_t version1_clients = 0;
     bool readers = false;               // one more client on each machine, which only reads there
     std::uint64_t reply_lost_every = 0; // on average; 0: never
     std::uint64_t keys = 0;
@@ -146,7 +145,7 @@ struct World {
     bool rewound = false; // acknowledged writes may be lost, and Rewind checks the histories
 
     std::function<void(NodeId receiver, bool last)> on_chunk{};
-    /// A server is about to send the answer to a write. The request is empty for version 1.
+    /// A server is about to send the answer to a write.
     std::function<void(NodeId server, std::uint64_t index, const wire::Request&)> on_acknowledged{};
     std::function<bool(NodeId)> runs_clone{};
     /// Compares the digest with all others at this index.
@@ -170,7 +169,6 @@ inline constexpr std::string_view state_changed = "a command changes the state";
 inline constexpr std::string_view duplicate = "a retry gets the stored answer";
 inline constexpr std::string_view no_effect = "a write fails without effect";
 inline constexpr std::string_view timed_out = "a write times out at the leader";
-inline constexpr std::string_view version1 = "a version 1 write is retried";
 inline constexpr std::string_view expired = "a session is refused";
 inline constexpr std::string_view backup = "a backup is taken";
 inline constexpr std::string_view installed = "a snapshot is installed";

@@ -6,6 +6,7 @@
 
 #include <promtact/base/choice.h>
 #include <promtact/base/process.hpp>
+#include <promtact/base/text.hpp>
 
 #include "fixture_internal.hpp"
 
@@ -53,6 +54,21 @@ TEST_F(Service, BadFramesGetATypedErrorAndCloseOnlyTheirConnection) {
     EXPECT_THAT(http("GET /" + std::string(17'000, 'x')), HasSubstr("431"));
     EXPECT_TRUE(works(established));
     EXPECT_EQ(status().keys, 1U);
+}
+
+TEST_F(Service, AVersion1ClientIsRefusedInItsOwnFormat) {
+    launch();
+    // Client 8 sets key 10 to 11 in request 9.
+    std::string put("HYPR\1\0\2\0\x28\0\0\0\x0d\xe8\x47\xe7", 16);
+    for (const char field : {'\1', '\10', '\11', '\12', '\13'})
+        put += field + std::string(7, '\0');
+    auto old = connect(node().client, put);
+    ASSERT_TRUE(is_closed_by_server(old));
+    EXPECT_THAT(
+        strings::hex(old.input()),
+        ::testing::StartsWith("485950520100030020000000f7477acc03" + std::string(62, '0')));
+    EXPECT_TRUE(logs("protocol version 1 is not supported"));
+    EXPECT_EQ(status().keys, 0U);
 }
 
 TEST_F(Service, EveryRandomRequestIsAnsweredOnceAndTheLogStillReplays) {

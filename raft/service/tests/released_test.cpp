@@ -6,8 +6,9 @@
 
 #include <promtact/base/read_file.hpp>
 #include <promtact/service/backup.hpp>
-#include <promtact/wire/version1.hpp>
+#include <promtact/wire/codec.hpp>
 
+#include "disk/state.hpp"
 #include "fixture_internal.hpp"
 #include "test_paths.hpp"
 
@@ -60,11 +61,7 @@ struct ServiceReleased : Service, ::testing::WithParamInterface<std::size_t> {
         EXPECT_FALSE(client.get("key-0").found);
         for (int i = 1; i < 50; ++i)
             EXPECT_EQ(client.get("key-" + std::to_string(i)).value, "value-" + std::to_string(i));
-        auto connection = connect(node(client.get("10").leader).client);
-        wire::v1::encode(wire::v1::Request{wire::v1::Op::put, 7, 3, 10, 11}, connection.output());
-        while (connection.input().empty())
-            ASSERT_TRUE(connection.pump(patience()));
-        EXPECT_EQ(client.get("10").value, "12") << "the version 1 retry was applied again";
+        EXPECT_EQ(client.get("10").value, "12");
     }
 };
 
@@ -134,6 +131,67 @@ TEST_P(ServiceReleased, TheBackupRestores) {
 INSTANTIATE_TEST_SUITE_P(
     Commits, ServiceReleased, ::testing::Range(std::size_t{0}, std::size(releases)),
     [](const auto& row) { return std::string(releases[row.param].commit); });
+
+/// Log entries of wire protocol 1, as releases up to 0.9.0 write them.
+struct ServiceVersion1Entries : ::testing::Test {
+    State state;
+
+    void apply(bool put, std::uint64_t client, std::uint64_t request, std::uint64_t value = 0) {
+        wire::Bytes data;
+        wire::Writer{data}(std::uint8_t{0x80}, put, client, request, std::uint64_t{10}, value);
+        const raft::Index index = state.machine->applied() + 1;
+        raft::EntriesBuilder builder(index, 1, data.size());
+        builder.push(1, raft::EntryKind::command, data);
+        ASSERT_TRUE(state.apply(builder.build()[0]));
+        ASSERT_EQ(state.machine->applied(), index);
+    }
+    [[nodiscard]] std::string value() const {
+        wire::Response response;
+        state.machine->read(Op::get, {"10"}, response);
+        return response.found ? response.value : "absent";
+    }
+    /// Replaces the state by what its snapshot holds, and returns the snapshot.
+    wire::Bytes reload() {
+        wire::Bytes snapshot;
+        StateLoader loader;
+        EXPECT_TRUE(state.write_snapshot([&](std::span<const std::byte> piece) {
+            wire::Writer(snapshot).raw(piece);
+            return loader.feed(piece);
+        }));
+        state = *std::move(loader).finish();
+        EXPECT_TRUE(state.machine->start());
+        return snapshot;
+    }
+};
+
+TEST_F(ServiceVersion1Entries, ApplyOnceEvenAcrossASnapshot) {
+    apply(true, 8, 2, 11);
+    EXPECT_EQ(value(), "11");
+    apply(false, 8, 3);
+    EXPECT_EQ(value(), "absent");
+    apply(true, 9, 1, 12);
+    for (int round = 0; round < 2; ++round) {
+        apply(false, 8, 3);
+        apply(true, 8, 2, 11);
+        apply(true, 8, 3, 13);
+        EXPECT_EQ(value(), "12");
+        reload();
+    }
+    apply(true, 8, 4, 14);
+    EXPECT_EQ(value(), "14");
+}
+
+TEST_F(ServiceVersion1Entries, AnEvictedClientStaysInTheFilterThatTheLastReleaseReads) {
+    apply(true, 1, 5);
+    for (std::uint64_t client = 2; client <= version1_clients_max + 1; ++client)
+        apply(true, client, 1);
+    reload();
+    const wire::Bytes snapshot = reload();
+    constexpr std::size_t filter_offset = 24; // after the head, a count, an id and a length
+    ASSERT_GT(snapshot.size(), filter_offset + ForgottenWrites::filter_bytes);
+    const auto filter = std::span(snapshot).subspan(filter_offset, ForgottenWrites::filter_bytes);
+    EXPECT_EQ(digest128(filter).low, 14314610574176986814U); // as 0.9.0 computes it
+}
 
 } // namespace released_test
 } // namespace promtact::service

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include <promtact/wire/version1.hpp>
-
 #include "fixture_internal.hpp"
 
 namespace promtact::service {
@@ -81,34 +79,6 @@ TEST_F(Service, TheLargestRequestsReplicateAndRangesAreBounded) {
     EXPECT_FALSE(client.range("b", "z").more);
     EXPECT_EQ(ask({.op = Op::put, .key = key + "k"}).status, Status::too_large);
     EXPECT_EQ(ask({.op = Op::put, .key = "k", .value = value + "v"}).status, Status::too_large);
-}
-
-TEST_F(Service, Version1WritesAreDeduplicatedAcrossSnapshotAndRestart) {
-    namespace v1 = wire::v1;
-    file.snapshot_entries = 1;
-    launch();
-    const auto call = [this](const v1::Request& request) {
-        auto connection = connect(node().client);
-        v1::encode(request, connection.output());
-        EXPECT_TRUE(*connection.flush());
-        ::shutdown(connection.fd(), SHUT_WR);
-        EXPECT_TRUE(is_closed_by_server(connection));
-        return *v1::decode_response(wire::parse_frame(connection.input())->value().payload);
-    };
-    EXPECT_EQ(call({v1::Op::get, 8, 1, 10}).status, v1::Status::not_found);
-    EXPECT_EQ(call({v1::Op::put, 0, 1, 10, 11}).status, v1::Status::invalid);
-    EXPECT_EQ(call({v1::Op::put, 8, 2, 10, 11}).value, 11U);
-    const v1::Response removed = call({v1::Op::remove, 8, 3, 10});
-    EXPECT_EQ(removed.value, 11U);
-    ASSERT_TRUE(user().put("10", "12").ok());
-    ASSERT_TRUE(eventually([&] { return status().snapshot_index >= removed.commit; }));
-    stop(1);
-    launch();
-    EXPECT_EQ(call({v1::Op::remove, 8, 3, 10}).value, 11U);
-    EXPECT_EQ(call({v1::Op::put, 8, 2, 10, 11}).status, v1::Status::invalid);
-    EXPECT_EQ(call({v1::Op::put, 8, 3, 10, 13}).status, v1::Status::invalid) << "a reused id";
-    EXPECT_EQ(call({v1::Op::get, 8, 4, 10}).value, 12U);
-    EXPECT_EQ(call({v1::Op::status}).leader, 1U);
 }
 
 TEST_F(Service, WithoutAQuorumOnlyStaleReadsAndLivenessSucceed) {

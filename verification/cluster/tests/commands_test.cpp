@@ -192,7 +192,7 @@ TEST_F(ServiceCommands, BadArgumentsAreNamedBeforeAnythingIsSent) {
         {"status -address nowhere", "-address"},
         {"status -ca ca.pem", "TLS needs"},
         {"put k -value-file missing", "missing"},
-        {"-operation scan", "scan"}};
+        {"-operation put", "-operation"}};
     for (const auto& [words, message] : cases)
         EXPECT_THAT(ctl(words, 2), HasSubstr(message));
     EXPECT_THAT(
@@ -201,22 +201,6 @@ TEST_F(ServiceCommands, BadArgumentsAreNamedBeforeAnythingIsSent) {
     EXPECT_THAT(sh("promtactd -config cluster/cluster.json -id 9", 1), HasSubstr("9"));
     sh("promtact cluster down -directory missing", 2);
     sh("promtactctl -c cluster/cluster.json -timeout 50ms put k v", 4);
-}
-
-TEST_F(ServiceCommands, Version1FlagsWorkAndDefaultIdsLoseNoWrite) {
-    ASSERT_TRUE(ok(single_node()));
-    const std::string old = "promtactctl -address " + node(1).client + " -key 10 -operation ";
-    EXPECT_THAT(sh(old + "get"), HasSubstr("status=4 leader=1 request=1 value=0 commit="));
-    sh(old + "put -value 11");
-    sh(old + "put -value 12");
-    EXPECT_EQ(ctl("get 10"), "12\n");
-    sh(old + "put -client 8 -request 9 -value 13");
-    sh(old + "put -client 8 -request 9 -value 13");
-    sh(old + "put -client 8 -request 9 -value 14", 3);
-    sh(old + "put -client 8 -request 8 -value 15", 3);
-    EXPECT_THAT(sh(old + "delete"), HasSubstr("value=13"));
-    ASSERT_TRUE(local->kill({1}));
-    sh(old + "status", 1);
 }
 
 TEST_F(ServiceCommands, CtlAdministersMembers) {

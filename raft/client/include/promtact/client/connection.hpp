@@ -56,7 +56,7 @@ class Connection {
     /// Takes the next complete response from what has been read.
     Result<std::optional<wire::Response>> next();
 
-    /// The plain byte streams, for other protocols such as version 1.
+    /// The plain byte streams, for other protocols such as HTTP.
     [[nodiscard]] wire::Bytes& output() noexcept { return output_; }
     [[nodiscard]] std::span<const std::byte> input() const noexcept {
         return std::span(input_).subspan(consumed_);

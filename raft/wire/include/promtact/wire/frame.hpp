@@ -30,7 +30,6 @@ enum class FrameKind : std::uint16_t {
 };
 
 struct Frame {
-    std::uint16_t version = protocol_version; // 1: see version1.hpp
     FrameKind kind = FrameKind::request;
     std::span<const std::byte> payload{}; // points into the parsed input
 
@@ -46,7 +45,10 @@ parse_frame(std::span<const std::byte> input, std::size_t payload_max = payload_
 
 /// Appends room for a header and returns its offset. Append the payload, then call end_frame().
 std::size_t begin_frame(Bytes& out);
-void end_frame(
-    Bytes& out, std::size_t start, FrameKind kind, std::uint16_t version = protocol_version);
+void end_frame(Bytes& out, std::size_t start, FrameKind kind);
+
+/// If `input` starts with a frame of version 1, appends that version's response "invalid". Its
+/// clients can read no other refusal.
+void refuse_version1(std::span<const std::byte> input, Bytes& out);
 
 } // namespace promtact::wire
