@@ -85,10 +85,8 @@ Reply Client::query(std::string query) {
     return call({.op = wire::Op::query, .value = std::move(query)});
 }
 
-/// Releases up to 0.7.0 lack the operation, but all of them have keys.
 Reply Client::barrier() {
-    Reply reply = call({.op = wire::Op::barrier});
-    return reply.status == wire::Status::unsupported ? get("barrier") : reply;
+    return call({.op = wire::Op::barrier});
 }
 
 Reply Client::call(wire::Request request) {

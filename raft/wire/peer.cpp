@@ -125,16 +125,12 @@ void encode(const Report& report, Bytes& out) {
 Result<Report> decode_report(std::span<const std::byte> payload) {
     Report report;
     constexpr std::size_t fixed = 3 * sizeof(std::uint64_t);
-    const bool listed = payload.size() >= fixed + sizeof(std::uint32_t);
-    const std::size_t count = listed ? load_le<std::uint32_t>(payload, fixed) : 0;
-    const std::size_t known =
-        fixed + (listed ? sizeof(std::uint32_t) : 0) + count * 2 * sizeof(std::uint64_t);
+    const std::size_t known = end_of_list(payload, fixed, 2 * sizeof(std::uint64_t));
     Reader io(payload.first(std::min(payload.size(), known)));
     io(report.applied, report.digest, report.quota_bytes);
-    if (listed)
-        io.list(report.instances, instances_max, [&io](auto& one) { io(one.member, one.number); });
+    io.list(report.instances, instances_max, [&io](auto& one) { io(one.member, one.number); });
     PROMTACT_TRY(io.finish("the report"));
-    if (!listed || payload.size() == known) return report;
+    if (payload.size() == known) return report;
     const auto flags = std::to_integer<std::uint8_t>(payload[known]);
     report.unfit_to_lead = (flags & unfit_to_lead_flag) != 0;
     report.disk_full = (flags & disk_full_flag) != 0;

@@ -26,7 +26,7 @@ void round_trip(auto decode, Input payload) {
     PROMTACT_ASSERT(std::ranges::equal(frame.payload, payload));
 }
 
-/// A report may lack its list of instances, and may be followed by bytes of a later release.
+/// A report may be followed by bytes of a later release.
 void round_trip_report(Input payload) {
     const auto report = decode_report(payload);
     if (!report) return;
@@ -34,8 +34,7 @@ void round_trip_report(Input payload) {
     encode(*report, bytes);
     const Input again = parse_frame(bytes, bytes.size())->value().payload;
     PROMTACT_ASSERT(*decode_report(again) == *report);
-    const std::size_t known = payload.size() < again.size() ? 24 : again.size();
-    PROMTACT_ASSERT(std::ranges::equal(again.first(known), payload.first(known)));
+    PROMTACT_ASSERT(std::ranges::equal(again, payload.first(again.size())));
 }
 
 void deliver(const raft::Message& message, const raft::Configuration& members) {

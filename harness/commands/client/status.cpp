@@ -75,7 +75,7 @@ struct Survey {
         rows.push_back({address, std::move(*node)});
     }
 
-    /// Members compare digests themselves. Comparing here also covers those of earlier releases.
+    /// Members compare digests themselves. Comparing here also covers unconnected ones.
     Result<void> consistency() const {
         const auto name = [](const Row& row) { return "member " + std::to_string(row.node.id); };
         for (const Row& row : rows) {

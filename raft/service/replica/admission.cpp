@@ -21,10 +21,9 @@ constexpr std::uint64_t warning_lifetime = 10;
 } // namespace
 
 std::string Admission::Claim::name() const {
-    const std::string who =
-        process == 0U ? "the process" : "process " + std::to_string(process.value_or(0));
-    return who + (origin.dialled ? " at " : " from ") + origin.host + ":" +
-           std::to_string(origin.port) + (place.empty() ? "" : " (" + place + ")");
+    return "process " + std::to_string(process) + (origin.dialled ? " at " : " from ") +
+           origin.host + ":" + std::to_string(origin.port) +
+           (place.empty() ? "" : " (" + place + ")");
 }
 
 void Admission::on_opened(ConnectionId connection, PeerOrigin origin, bool has_address) {
@@ -51,11 +50,17 @@ Result<std::uint64_t> Admission::on_frame(ConnectionId connection, const wire::F
     claim.heard = ticks_;
     if (frame.kind == wire::FrameKind::ping && !frame.payload.empty()) {
         PROMTACT_TRY_ASSIGN(const wire::Report report, wire::decode_report(frame.payload));
-        PROMTACT_TRY(on_report(claim, report));
+        if (report.standing) PROMTACT_TRY(on_report(claim, report));
+    }
+    // Without a full report after the hello, a clone or a second history would go unnoticed.
+    if (claim.process == 0) {
+        return Error{
+            Errc::refused, 0,
+            "member " + std::to_string(claim.origin.member) +
+                " runs a release before 0.6.0; upgrade every member to 0.9.0 first"};
     }
     if (claim.admitted) return claim.origin.member;
     changed_ = true;
-    if (!claim.process) claim.process = 0;
     if (claim.frames.size() + frame.size() <= kept_bytes_max) {
         const std::size_t start = wire::begin_frame(claim.frames);
         wire::Writer(claim.frames).raw(frame.payload);
@@ -66,11 +71,10 @@ Result<std::uint64_t> Admission::on_frame(ConnectionId connection, const wire::F
 
 Result<void> Admission::on_report(Claim& claim, const wire::Report& report) {
     const std::uint64_t member = claim.origin.member;
-    if (!claim.process) {
+    if (claim.process == 0) {
         claim.process = report.process;
         claim.place = report.text.substr(0, text_bytes_max / 4);
-        claim.copy = report.process != 0 &&
-                     (report.refused == report.process || members_[member].copy == report.process);
+        claim.copy = report.refused == report.process || members_[member].copy == report.process;
     }
     if (report.echo != 0 && claim.admitted) {
         changed_ = true;
@@ -81,7 +85,6 @@ Result<void> Admission::on_report(Claim& claim, const wire::Report& report) {
     }
     if (report.refused != process_) return {};
     changed_ = true;
-    refusers_.insert(member);
     if (why_refused_.empty()) {
         why_refused_ = "member " + std::to_string(member) +
                        " refuses this process: " + report.text.substr(0, text_bytes_max);
@@ -101,12 +104,11 @@ const Admission::Claim* Admission::holder_of(std::uint64_t member) const {
     return holder;
 }
 
-/// Equal numbers are not enough: earlier releases have none, and the clone of a virtual machine's
-/// memory has the same. But a member dials only while it has no connection.
+/// Equal numbers are not enough: the clone of a virtual machine's memory has the same. But a member
+/// dials only while it has no connection.
 bool Admission::same_process(const Claim& claim, const Claim& holder) const {
     if (claim.process != holder.process) return false;
-    if (claim.process != 0U && (claim.origin.dialled || claim.origin.host == holder.origin.host))
-        return true;
+    if (claim.origin.dialled || claim.origin.host == holder.origin.host) return true;
     return claim.origin.dialled != holder.origin.dialled &&
            claim.opened <= holder.opened + election_ticks_;
 }
@@ -119,17 +121,17 @@ std::optional<Admission::Decision> Admission::decide(Claim& claim) {
     const std::uint64_t waited = ticks_ - claim.opened;
     if (waited > claim_lifetime * election_ticks_)
         return Decision{.kind = Kind::refuse, .reason = "the connection was not admitted in time"};
-    if (!claim.process) return std::nullopt;
-    const std::uint64_t process = *claim.process;
+    const std::uint64_t process = claim.process;
+    if (process == 0) return std::nullopt;
     const Claim* holder = holder_of(claim.origin.member);
     if (holder == nullptr) {
-        const bool known = process != 0 && process == members_[claim.origin.member].process;
+        const bool known = process == members_[claim.origin.member].process;
         if (known || claim.origin.dialled || !claim.has_address || waited >= election_ticks_)
             return admit(claim);
         return std::nullopt; // our own connection will show who has the member's address
     }
     if (same_process(claim, *holder)) return admit(claim);
-    if (process == 0 || holder->process == 0U || holder->process == process) {
+    if (holder->process == process) {
         // No echo can help. Late frames are no proof, so this refusal does not last.
         if (holder->heard <= claim.opened + election_ticks_) return std::nullopt;
         return refuse_copy(claim);
@@ -145,7 +147,7 @@ Admission::Decision Admission::admit(Claim& claim) {
     Member& member = members_[claim.origin.member];
     if (claim.origin.dialled || holder_of(claim.origin.member) == nullptr)
         member.name = claim.name();
-    member.process = claim.process.value_or(0);
+    member.process = claim.process;
     claim.admitted = true;
     return {.kind = Decision::Kind::admit, .frames = std::exchange(claim.frames, {})};
 }
@@ -156,7 +158,7 @@ Admission::Decision Admission::refuse_copy(const Claim& claim) {
     member.warning = "member " + std::to_string(claim.origin.member) + " runs twice: kept " +
                      member.name + ", refused " + claim.name() + "; stop the refused copy";
     member.warn_until = ticks_ + warning_lifetime * election_ticks_;
-    if (claim.copy) member.copy = claim.process.value_or(0);
+    if (claim.copy) member.copy = claim.process;
     return {
         .kind = Decision::Kind::refuse,
         .process = claim.copy ? member.copy : 0,

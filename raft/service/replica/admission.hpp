@@ -12,7 +12,6 @@
 #include <cstdint>
 #include <map>
 #include <optional>
-#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -52,7 +51,6 @@ class Admission {
 
     /// Not empty once a peer has found that this process is a second copy. It then has no peers.
     [[nodiscard]] std::string_view why_refused() const noexcept { return why_refused_; }
-    [[nodiscard]] bool refused_by(std::uint64_t member) const { return refusers_.contains(member); }
     /// One for each member whose second copy has connected lately.
     [[nodiscard]] std::vector<std::string> warnings() const;
 
@@ -63,7 +61,7 @@ class Admission {
         std::uint64_t opened = 0; // tick, as the next two
         std::uint64_t heard = 0;
         std::uint64_t challenge_at = 0;
-        std::optional<std::uint64_t> process{}; // from its first frame; 0 from an earlier release
+        std::uint64_t process = 0; // 0 until its first frame
         std::string place{};
         bool admitted = false;
         bool copy = false;
@@ -94,7 +92,6 @@ class Admission {
     std::map<ConnectionId, Claim> claims_{};
     std::map<std::uint64_t, Member> members_{};
     std::string why_refused_{};
-    std::set<std::uint64_t> refusers_{};
 };
 
 } // namespace promtact::service

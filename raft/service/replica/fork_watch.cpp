@@ -32,9 +32,10 @@ Result<void> ForkWatch::on_configuration(const raft::Entry& entry) {
 }
 
 void ForkWatch::hear(raft::NodeId id, const wire::Report& report, raft::LogPosition committed) {
-    Peer& peer = peers_[id] = {.standing = report.standing};
+    PROMTACT_ASSERT(report.standing.has_value());
+    Peer& peer = peers_[id] = {.standing = *report.standing};
     const auto own = std::ranges::find(report.sightings, id, &wire::Sighting::member);
-    if (own != report.sightings.end()) peer.committed = own->committed; // from release 0.5.0
+    if (own != report.sightings.end()) peer.committed = own->committed;
     peer.forked = contradict({lineage(), committed}, {report.terms, peer.committed});
     verdict_ = decide();
 }
@@ -62,10 +63,8 @@ wire::Standing ForkWatch::standing() const {
 }
 
 /// If both sides have made equally many changes, the hash picks the same winner everywhere.
-bool ForkWatch::has_later_membership(raft::NodeId id, const Peer& peer) const {
+bool ForkWatch::has_later_membership(const wire::Standing& theirs) const {
     if (members_.voters.empty()) return false; // we are still joining
-    if (!peer.standing) return !members_.contains(id) && !state_.addresses.contains(id);
-    const wire::Standing& theirs = *peer.standing;
     const wire::Standing ours = standing();
     return !theirs.diverged && theirs.voters != ours.voters &&
            std::tie(theirs.membership, theirs.voters) > std::tie(ours.membership, ours.voters);
@@ -81,8 +80,8 @@ ForkWatch::Verdict ForkWatch::decide() const {
     }
     Verdict verdict = Verdict::clear;
     for (const auto& [id, peer] : peers_) {
-        if (!peer.forked || !has_later_membership(id, peer)) continue;
-        if (peer.standing && peer.standing->ready) return Verdict::superseded;
+        if (!peer.forked || !has_later_membership(peer.standing)) continue;
+        if (peer.standing.ready) return Verdict::superseded;
         verdict = Verdict::contested;
     }
     return verdict;

@@ -8,7 +8,6 @@
 
 #include <cstdint>
 #include <map>
-#include <optional>
 
 #include <promtact/raft/core.hpp>
 #include <promtact/wire/peer.hpp>
@@ -23,7 +22,7 @@ class ForkWatch {
     /// From its last report.
     struct Peer {
         raft::LogPosition committed{};
-        std::optional<wire::Standing> standing{};
+        wire::Standing standing{};
         bool forked = false;
     };
     enum class Verdict : std::uint8_t {
@@ -40,7 +39,7 @@ class ForkWatch {
     void on_snapshot_installed() { members_ = core_.snapshot().configuration; }
     /// For each configuration entry that is applied. Errors: corrupt
     Result<void> on_configuration(const raft::Entry& entry);
-    /// `committed` is our own position.
+    /// `committed` is our own position. Requires: the report has a standing
     void hear(raft::NodeId id, const wire::Report& report, raft::LogPosition committed);
 
     [[nodiscard]] Verdict verdict() const noexcept { return verdict_; }
@@ -51,7 +50,7 @@ class ForkWatch {
     [[nodiscard]] wire::Standing standing() const;
 
   private:
-    [[nodiscard]] bool has_later_membership(raft::NodeId id, const Peer& peer) const;
+    [[nodiscard]] bool has_later_membership(const wire::Standing& theirs) const;
     [[nodiscard]] Verdict decide() const;
 
     const raft::Core& core_;

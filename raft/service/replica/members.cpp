@@ -22,7 +22,7 @@ std::string member_name(raft::NodeId id) {
     return "member " + std::to_string(id);
 }
 
-/// An application's type precedes the settings in a hello, so that earlier releases refuse it too.
+/// An application's type precedes the settings in a hello.
 constexpr std::string_view machine_setting = "machine=";
 
 } // namespace
@@ -250,11 +250,6 @@ std::map<std::uint64_t, std::string> Replica::peers() const {
         if (id != options_.id) found[id] = address_of(id).peer;
     for (const raft::NodeId id : outsiders_to_dial())
         if (address_of(id).peer != address_of(options_.id).peer) found[id] = address_of(id).peer;
-    // A refused copy keeps showing itself, but not to an earlier release, which would admit it.
-    if (!admission_.why_refused().empty()) {
-        std::erase_if(
-            found, [this](const auto& peer) { return !admission_.refused_by(peer.first); });
-    }
     return found;
 }
 
@@ -293,9 +288,8 @@ bool Replica::may_promote(const Caller& caller, const wire::Request& request) {
     // The core only checks the lag, which is small on a short log even if nothing runs there.
     const raft::Progress* learner = core_.progress(id);
     const auto heard = forks_.peers().find(id);
-    const wire::Standing standing = heard == forks_.peers().end()
-                                        ? wire::Standing{}
-                                        : heard->second.standing.value_or(wire::Standing{});
+    const wire::Standing standing =
+        heard == forks_.peers().end() ? wire::Standing{} : heard->second.standing;
     if (standing.diverged || forks_.forked(id)) {
         reject(
             caller, Status::refused,

@@ -15,7 +15,7 @@ Result<void> Replica::on_report(std::uint64_t member, const wire::Frame& frame) 
     if (frame.payload.empty()) return {}; // a plain ping
     PROMTACT_TRY_ASSIGN(const wire::Report report, wire::decode_report(frame.payload));
     if (replies_) PROMTACT_TRY(hear_application(member, report));
-    if (replies_ && report.process == 0) { // a brief one
+    if (!report.standing) { // a brief one
         digests_.hear(member, report);
         return {};
     }

@@ -66,7 +66,7 @@ MemberAhead Replica::member_ahead() const {
         if (reached <= end || !directory_.identity().instances.contains(id)) continue;
         if (const auto heard = forks_.peers().find(id); heard != forks_.peers().end()) {
             const ForkWatch::Peer& peer = heard->second;
-            if (peer.forked || (peer.standing && peer.standing->diverged)) continue;
+            if (peer.forked || peer.standing.diverged) continue;
             if (peer.committed > end && network_.connected(id)) return {id, true};
         } else if (
             id != options_.id && addresses_.contains(id) && !core_.configuration().contains(id)) {

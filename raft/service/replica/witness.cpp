@@ -47,7 +47,7 @@ void Witness::advance(raft::Term durable_term) {
 
 void Witness::hear(raft::NodeId peer, const wire::Report& report) {
     const auto now = std::ranges::find(report.sightings, peer, &wire::Sighting::member);
-    if (now == report.sightings.end()) return; // an earlier release
+    if (now == report.sightings.end()) return;
     note_reached(report);
     if (peers_.size() == witnessed_peers_max) {
         std::erase_if(

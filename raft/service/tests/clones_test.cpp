@@ -71,14 +71,16 @@ TEST_F(ServiceClones, AMemberThatMovedRejoinsBeforeItsPeersKnowTheAddress) {
 struct ServiceAdmission : ::testing::Test {
     Admission admission{1, 10};
 
-    void hear(ConnectionId id, const wire::Report& report) {
+    void hear(ConnectionId id, std::uint64_t process, std::uint64_t echo = 0) {
+        wire::Report report = first_report(2, process);
+        report.echo = echo;
         wire::Bytes bytes;
         wire::encode(report, bytes);
         EXPECT_TRUE(admission.on_frame(id, **wire::parse_frame(bytes)));
     }
     void open(ConnectionId id, std::uint64_t process, bool dialled, const char* host = "a") {
         admission.on_opened(id, {2, dialled, host}, true);
-        hear(id, {.process = process});
+        hear(id, process);
     }
     std::string decisions(int after_ticks = 0) {
         for (int n = 0; n < after_ticks; ++n)
@@ -96,7 +98,7 @@ TEST_F(ServiceAdmission, TheProcessAtTheAddressWinsOverOneThatConnectedFirst) {
     EXPECT_EQ(decisions(9), "");
     open(2, 7, true);
     EXPECT_EQ(decisions(), "admit 2;challenge 1;");
-    hear(2, {.process = 7, .echo = 99});
+    hear(2, 7, 99);
     EXPECT_EQ(decisions(), "refuse 1;");
     admission.on_closed(2);
     open(3, 99, true);
@@ -110,24 +112,21 @@ TEST_F(ServiceAdmission, LateFramesOfADeadProcessDoNotCondemnItsSuccessor) {
     open(1, 7, true);
     open(2, 9, false);
     EXPECT_EQ(decisions(20), "admit 1;challenge 2;");
-    hear(1, {.process = 7});
+    hear(1, 7);
     EXPECT_EQ(decisions(), "");
     admission.on_closed(1);
     EXPECT_EQ(decisions(), "admit 2;");
     EXPECT_TRUE(admission.warnings().empty());
 }
 
-TEST_F(ServiceAdmission, ACopyWithTheSameNumberOrWithNoneIsRefusedWhileTheMemberIsHeard) {
-    for (const std::uint64_t process : {0U, 7U}) {
-        admission = {1, 10};
-        open(1, process, true);
-        open(2, process, false);
-        EXPECT_EQ(decisions(20), "admit 1;admit 2;");
-        open(3, process, false, "b");
-        EXPECT_EQ(decisions(11), "");
-        hear(1, {.process = process});
-        EXPECT_EQ(decisions(1), "refuse 3;");
-    }
+TEST_F(ServiceAdmission, ACopyWithTheSameNumberIsRefusedWhileTheMemberIsHeard) {
+    open(1, 7, true);
+    open(2, 7, false);
+    EXPECT_EQ(decisions(20), "admit 1;admit 2;");
+    open(3, 7, false, "b");
+    EXPECT_EQ(decisions(11), "");
+    hear(1, 7);
+    EXPECT_EQ(decisions(1), "refuse 3;");
 }
 
 } // namespace clones_test

@@ -22,12 +22,18 @@
 #include <promtact/client/client.hpp>
 #include <promtact/service/server.hpp>
 #include <promtact/wire/codec.hpp>
+#include <promtact/wire/peer.hpp>
 
 #include "temporary_directory.hpp"
 
 namespace promtact::service {
 
 using namespace std::chrono_literals;
+
+/// The least that a peer must report after its hello.
+inline wire::Report first_report(std::uint64_t member, std::uint64_t process = 1) {
+    return {.process = process, .sightings = {{.member = member}}, .standing = wire::Standing{}};
+}
 using ::testing::HasSubstr;
 using wire::Op;
 using wire::Status;

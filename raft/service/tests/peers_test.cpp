@@ -44,6 +44,7 @@ TEST_F(Service, APeerCertificateIsBoundToItsMemberId) {
             node().peer, patience(), *wire::TlsContext::load(named(certificate)));
         wire::encode(
             wire::Hello{file.id(), 2, 0, file.shared_settings(), "", {{2, 9}}}, peer.output());
+        wire::encode(first_report(2), peer.output());
         wire::encode(raft::Message{.from = from, .to = 1, .term = 7}, peer.output());
         EXPECT_TRUE(is_closed_by_server(peer)); // at the latest for its silence
         return status().term;
@@ -55,6 +56,24 @@ TEST_F(Service, APeerCertificateIsBoundToItsMemberId) {
     EXPECT_EQ(speak("member-2", 0), 0U);
     EXPECT_EQ(speak("member-2", 2), 7U);
     EXPECT_EQ(ask({}).message, "this port requires TLS");
+}
+
+TEST_F(Service, APeerOfAnOldReleaseIsRefusedWithTheUpgradeStep) {
+    declare(3);
+    start(1);
+    ASSERT_TRUE(logs("serving"));
+    wire::Report without_standing = first_report(2);
+    without_standing.standing.reset();
+    for (const auto& report : {std::optional(without_standing), {wire::Report{}}, {}}) {
+        auto peer = connect(node().peer);
+        wire::encode(
+            wire::Hello{file.id(), 2, 0, file.shared_settings(), "", {{2, 9}}}, peer.output());
+        if (report) wire::encode(*report, peer.output());
+        wire::encode(raft::Message{.from = 2, .to = 1, .term = 7}, peer.output());
+        EXPECT_TRUE(is_closed_by_server(peer));
+        EXPECT_EQ(status().term, 0U);
+    }
+    EXPECT_TRUE(logs("upgrade every member to 0.9.0 first"));
 }
 
 TEST_F(Service, TextFromAPeerIsEscapedInTheLog) {

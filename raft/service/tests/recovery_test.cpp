@@ -559,6 +559,7 @@ TEST_F(ServiceReturnedSnapshots, KeepATermAndAVoteFromInBetween) {
         wire::encode(
             wire::Hello{file.id(), candidate, 0, file.shared_settings(), "", {instance}},
             peer.output());
+        wire::encode(first_report(candidate), peer.output());
         wire::encode(
             raft::Message{
                 .type = raft::MessageType::vote,

@@ -147,7 +147,7 @@ struct NodeStatus {
     std::vector<Member> members{}; // ascending ids
     /// Why it is not ready. Travels as Response::message, and client::status_of() puts it here.
     std::string problem{};
-    // These travel as Response::items; see status_items(). All are 0 from an earlier release.
+    // These travel as Response::items; see status_items().
     std::uint64_t quota_bytes = 0; // the smallest of any voter; 0: none is known
     std::uint64_t quota_used_bytes = 0;
     std::uint64_t quota_member = 0;      // that voter

@@ -51,7 +51,7 @@ struct Sighting {
 /// The first entry of a term, once that is committed.
 struct TermStart {
     raft::LogPosition entry{};
-    std::uint64_t leader = 0; // only release 0.5.0 sets it
+    std::uint64_t leader = 0; // unused
     std::uint64_t sequel = 0; // a hash of the term's second entry; 0: unknown
     friend bool operator==(const TermStart&, const TermStart&) = default;
 };
@@ -68,29 +68,29 @@ struct Standing {
 inline constexpr std::size_t sightings_max = 128;
 inline constexpr std::size_t term_starts_max = 32;
 
-/// The payload of a ping, which earlier releases ignore.
+/// The payload of a ping. The file WITNESS of every release holds one too.
 struct Report {
     std::uint64_t applied = 0;
     std::uint64_t digest = 0;          // the low half of the state digest at `applied`
     std::uint64_t quota_bytes = 0;     // what the sender can store; 0: not stated
     std::vector<Instance> instances{}; // as in Hello
     bool unfit_to_lead = false;        // the sender should not be given the leadership
-    /// Drawn at each start, which tells apart copies of one data directory. If it is 0, as up to
-    /// release 0.3.0, the fields below are not sent.
+    /// Drawn at each start, which tells apart copies of one data directory. If it is 0, as in a
+    /// brief report, the fields below are not sent.
     std::uint64_t process = 0;
     std::uint64_t challenge = 0; // if not 0, the receiver answers at once with it as `echo`
     std::uint64_t echo = 0;
     std::uint64_t refused = 0; // the sender's or the receiver's process, if that is a second copy
     std::string text{}; // for the log: why it was refused; after a hello, where the sender runs
-    /// The sender's present state, and the latest that it has seen of each peer. If it is empty, as
-    /// up to release 0.4.0, `terms` is not sent.
+    /// The sender's present state, and the latest that it has seen of each peer. If it is empty,
+    /// `terms` is not sent.
     std::vector<Sighting> sightings{};
     std::vector<TermStart> terms{}; // the latest that the sender has applied, oldest first
-    /// Sent only with `sightings`. If it is missing, as up to release 0.5.0, so is each `sequel`.
+    /// Sent only with `sightings`. If it is missing, as in WITNESS, so is each `sequel`.
     std::optional<Standing> standing{};
-    bool disk_full = false; // the sender's log cannot grow; never set up to release 0.6.0
+    bool disk_full = false; // the sender's log cannot grow
     /// The sender asks for a brief report, which has only `applied` and `digest`, whenever those
-    /// change. Never set up to release 0.8.0.
+    /// change.
     bool wants_brief = false;
     /// What members with an application's state machine add; raft/service defines its layout.
     /// Always empty up to release 0.9.0.
