@@ -40,6 +40,7 @@ endif()
 
 add_subdirectory(base)
 add_subdirectory(base/cli)
+add_subdirectory(base/http)
 if(PROMTACT_KERNEL OR PROMTACT_URING)
   add_subdirectory(uring)
 endif()
@@ -95,7 +96,7 @@ promtact_cold(promtact promtact_cli promtact_gates promtact_harness promtact_sce
               raft_mutants)
 promtact_cold(promtact_chaos promtact_chaos_search promtact_cluster promtact_durability promtact_ebpf promtact_gate_peer
               promtact_netns promtact_posix promtact_powercut promtact_sandbox promtact_wal_tools promtact_workload)
-promtact_cold(promtact_compose promtact_probe promtact_service_main)
+promtact_cold(promtact_compose promtact_http promtact_probe promtact_service_main)
 promtact_cold(promtact_chaos_network promtact_gate_fleet promtact_gates_commands promtact_host promtact_node_host)
 promtact_cold(promtact_gate_stalls promtact_raft_equivalence example_ping example_raft_group)
 # The simulated hosts and clients of the service: at -Og a sweep takes a third longer, at -O1 3 %.

@@ -12,7 +12,7 @@
 # The linker prefers a test's -O0 copy of an inline function to a library's optimised one. Keep long simulations apart
 # from tests that instantiate the code they run: the exhaustive search of sim takes twice as long beside paxos.
 promtact_test_group(base unit base)
-promtact_test_group(base_os unit cli base_log_queue base_markup base_process base_storage)
+promtact_test_group(base_os unit cli http base_log_queue base_markup base_process base_storage)
 promtact_test_group(kernel_libraries unit uring ebpf netns)
 promtact_test_group(checkers unit consistency lin scenario history)
 promtact_test_group(sim unit sim sim_models sim_explain sim_program)

@@ -12,7 +12,7 @@ if(PROMTACT_KERNEL)
     stalls/gate_trace.cpp stalls/selection.cpp stalls/statistics.cpp stalls/stuck_disks.cpp stalls/watch.cpp
     stalls/activity.cpp stalls/disk_layout.cpp stalls/http_probe.cpp stalls/outages.cpp stalls/probe_account.cpp
     stalls/prober.cpp
-    DEPENDS promtact::gates PRIVATE promtact::cli promtact::ebpf promtact::gate_peer)
+    DEPENDS promtact::gates PRIVATE promtact::cli promtact::ebpf promtact::gate_peer promtact::http)
   promtact_test(gate_stalls FILES stalls/disk_layout_test.cpp stalls/probe_test.cpp stalls/stalls_test.cpp
                 DEPENDS promtact::gate_stalls)
   promtact_fuzz(gate_stalls stalls/http_probe_fuzz.cpp DEPENDS promtact::gate_stalls)

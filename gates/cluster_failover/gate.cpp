@@ -131,7 +131,7 @@ class FailoverRun {
     }
 
     [[nodiscard]] std::string endpoint_problem(const wire::NodeConfig& node) const {
-        cluster::HttpReply reply;
+        http::Response reply;
         for (const std::string path : {"/healthz", "/livez", "/readyz", "/metrics"}) {
             reply = cluster::http_get(node.http, path).value_or({});
             if (reply.status != 200) return path + " answered " + std::to_string(reply.status);

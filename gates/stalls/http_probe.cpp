@@ -4,8 +4,7 @@
 #include <charconv>
 
 #include <promtact/base/base64.hpp>
-#include <promtact/base/kernel_text.hpp>
-#include <promtact/base/text.hpp>
+#include <promtact/http/client.hpp>
 
 #include "http_probe_internal.hpp"
 #include "peer_support/socket_internal.hpp"
@@ -14,7 +13,6 @@ namespace promtact::gates::stalls {
 namespace {
 
 constexpr std::size_t url_bytes_max = 2048;
-constexpr std::size_t response_bytes_max = 64 << 10;
 
 std::string lower_case(std::string_view text) {
     std::string lower(text);
@@ -42,27 +40,6 @@ Result<std::string> basic_authorization(std::string_view user) {
     }
     if (user.find(':') == std::string_view::npos) plain += ':';
     return "Authorization: Basic " + strings::to_base64(plain) + "\r\n";
-}
-
-std::string_view header_value(std::string_view head, const std::string& name) {
-    const std::size_t at = head.find("\n" + name + ":");
-    if (at == std::string_view::npos) return {};
-    head.remove_prefix(at + name.size() + 2);
-    return strings::trimmed(head.substr(0, head.find('\n')));
-}
-
-// A server may send its status first, and only then do the work.
-bool is_whole_response(std::string_view received, std::uint64_t status, bool closed) {
-    const std::size_t end = received.find("\r\n\r\n");
-    if (end == std::string_view::npos) return false;
-    const std::string head = lower_case(received.substr(0, end));
-    if (status == 204 || received.size() >= response_bytes_max) return true;
-    if (header_value(head, "transfer-encoding").ends_with("chunked")) {
-        return received.find("\r\n0\r\n", end) != std::string_view::npos &&
-               received.ends_with("\r\n\r\n");
-    }
-    const auto length = parse_number(header_value(head, "content-length"));
-    return length ? received.size() - end - 4 >= *length : closed;
 }
 
 } // namespace
@@ -94,19 +71,7 @@ Result<HttpProbe> parse_probe_url(std::string_view url) {
     if (!split || split->port == 0 || split->host == address)
         return bad_url("has no valid HOST, HOST:PORT or [IPv6]:PORT");
     return HttpProbe{
-        address, "GET " + path + " HTTP/1.1\r\nHost: " + host + "\r\n" + authorization +
-                     "User-Agent: promtact-watch\r\nConnection: close\r\n\r\n"};
-}
-
-std::optional<std::uint32_t> response_status(std::string_view received, bool closed) {
-    constexpr std::string_view shortest = "HTTP/1.1 200";
-    if (received.size() >= shortest.size()) {
-        const std::uint64_t status = parse_number(received.substr(9, 3)).value_or(0);
-        if (!received.starts_with("HTTP/1.") || status < 100) return 0;
-        if (is_whole_response(received, status, closed)) return static_cast<std::uint32_t>(status);
-    }
-    if (closed || received.size() >= response_bytes_max) return 0;
-    return std::nullopt;
+        address, http::get_request(host, path, authorization + "User-Agent: promtact-watch\r\n")};
 }
 
 } // namespace promtact::gates::stalls

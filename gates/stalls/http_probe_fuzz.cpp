@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// Any bytes as the URL of a probe, and as the server's response.
+// Any bytes as the URL of a probe.
 #include <algorithm>
 
 #include "http_probe_internal.hpp"
@@ -15,8 +15,5 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
         PROMTACT_ASSERT(probe->request.find("\r\n\r\n") == probe->request.size() - 4);
         PROMTACT_ASSERT(std::ranges::count(probe->request, '\n') <= 6);
     }
-    const auto status = response_status(text, true);
-    PROMTACT_ASSERT(status.has_value());
-    PROMTACT_ASSERT(response_status(text, false).value_or(*status) == *status);
     return 0;
 }

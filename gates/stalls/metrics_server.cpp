@@ -3,19 +3,14 @@
 #include <array>
 #include <cerrno>
 
+#include <promtact/http/responder.hpp>
+
 #include "metrics_server_internal.hpp"
 
 namespace promtact::gates::stalls {
 namespace {
 
 constexpr std::size_t clients_max = 16;
-constexpr std::size_t request_bytes_max = 8192;
-
-std::string http_response(const std::string& status, const std::string& body) {
-    return "HTTP/1.1 " + status +
-           "\r\nContent-Type: text/plain; version=0.0.4\r\nConnection: close\r\nContent-Length: " +
-           std::to_string(body.size()) + "\r\n\r\n" + body;
-}
 
 } // namespace
 
@@ -37,12 +32,13 @@ bool MetricsServer::advance(Client& client, const std::function<std::string()>& 
         std::array<char, 2048> buffer{};
         const ssize_t got = ::recv(fd, buffer.data(), buffer.size(), 0);
         if (got <= 0) return got < 0 && peer::try_again();
-        std::string& request = client.request.append(buffer.data(), static_cast<std::size_t>(got));
-        if (request.find("\r\n\r\n") == std::string::npos)
-            return request.size() < request_bytes_max;
-        client.unsent = request.starts_with("GET /metrics ") || request.starts_with("GET /metrics?")
-                            ? http_response("200 OK", metrics())
-                            : http_response("404 Not Found", "there is only GET /metrics\n");
+        client.request.append(buffer.data(), static_cast<std::size_t>(got));
+        auto response = http::respond(client.request, [&metrics](std::string_view path) {
+            return path == "/metrics" ? http::Page{"200 OK", metrics()}
+                                      : http::Page{"404 Not Found", "there is only /metrics\n"};
+        });
+        if (!response) return true;
+        client.unsent = std::move(*response);
     }
     const ssize_t sent = ::send(fd, client.unsent.data(), client.unsent.size(), MSG_NOSIGNAL);
     if (sent < 0) return peer::try_again();

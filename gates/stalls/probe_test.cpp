@@ -261,19 +261,5 @@ TEST_F(WatchProbe, ABadUrlIsRefusedWithoutBeingQuoted) {
     EXPECT_FALSE(is_url("curl http://a"));
 }
 
-TEST_F(WatchProbe, OnlyAWholeResponseHasAStatus) {
-    for (const std::string_view whole :
-         {"HTTP/1.1 200 OK\r\ncontent-LENGTH: 2\r\n\r\nok",
-          "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nok\r\n0\r\n\r\n"}) {
-        EXPECT_EQ(response_status(whole, false), 200U);
-        for (std::size_t size = 0; size < whole.size(); ++size) {
-            EXPECT_FALSE(response_status(whole.substr(0, size), false).has_value());
-            EXPECT_EQ(response_status(whole.substr(0, size), true), 0U);
-        }
-    }
-    EXPECT_EQ(response_status("HTTP/1.0 503 Busy\r\n\r\n", true), 503U);
-    EXPECT_EQ(response_status("-ERR wrong number of arguments\r\n", false), 0U);
-}
-
 } // namespace
 } // namespace promtact::gates::stalls::probe_test

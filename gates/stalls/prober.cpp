@@ -14,6 +14,7 @@
 #include <promtact/base/process.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/harness/word.hpp>
+#include <promtact/http/client.hpp>
 
 #include "http_probe_internal.hpp"
 #include "peer_support/socket_internal.hpp"
@@ -154,6 +155,7 @@ class ProbeLoop {
     }
 
     void read_response(int fd) {
+        constexpr std::size_t response_bytes_max = 64 << 10; // a longer one counts by its status
         std::string received;
         std::array<char, 16 << 10> buffer{};
         while (await(fd, POLLIN)) {
@@ -161,10 +163,11 @@ class ProbeLoop {
             if (got < 0 && peer::try_again()) continue;
             if (got < 0) return tell(ProbeEvent::connection, errno);
             received.append(buffer.data(), static_cast<std::size_t>(got));
-            const auto status = response_status(received, got == 0);
-            if (!status) continue;
-            const auto kind = *status / 100 == 2 ? ProbeEvent::succeeded : ProbeEvent::http_status;
-            return tell(kind, static_cast<int>(*status));
+            const auto response = http::parse_response(received, got == 0, response_bytes_max);
+            if (!response) continue;
+            const auto status = static_cast<int>(response->status);
+            return tell(
+                status / 100 == 2 ? ProbeEvent::succeeded : ProbeEvent::http_status, status);
         }
     }
 

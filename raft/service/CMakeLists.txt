@@ -27,7 +27,7 @@ promtact_library(raft_service UNIT raft/service SOURCES
   disk/program_file.cpp replica/application_report.cpp replica/program_watch.cpp replica/state_check.cpp
   machine/application_machine.cpp machine/hosted_machine.cpp machine/key_value_machine.cpp machine/worker.cpp
   DEPENDS promtact::raft_wire
-  PRIVATE promtact::raft_kv promtact::raft_store promtact::wal_tools ${ring} Threads::Threads)
+  PRIVATE promtact::http promtact::raft_kv promtact::raft_store promtact::wal_tools ${ring} Threads::Threads)
 if(NOT TARGET promtact_raft_service)
   return()
 endif()

@@ -8,7 +8,7 @@
 #include <netinet/in.h>
 #include <sys/socket.h>
 
-#include <promtact/base/numbers.hpp>
+#include <promtact/base/bytes.hpp>
 #include <promtact/cluster/local_cluster.hpp>
 
 namespace promtact::cluster {
@@ -43,23 +43,21 @@ bool eventually(const std::function<bool()>& condition, std::chrono::nanoseconds
     return true;
 }
 
-Result<HttpReply> http_get(const std::string& address, const std::string& path) {
+Result<http::Response> http_get(const std::string& address, const std::string& path) {
+    constexpr std::size_t bytes_max = 4 << 20; // etcd's page of metrics must fit
     const client::Deadline deadline = client::after(std::chrono::seconds(10));
     PROMTACT_TRY_ASSIGN(auto connection, client::Connection::open(address, deadline));
-    // An HTTP/1.0 response is never chunked and ends when the connection closes.
-    const std::string request = "GET " + path + " HTTP/1.0\r\nHost: " + address + "\r\n\r\n";
-    const auto bytes = std::as_bytes(std::span(request));
+    const std::string request = http::get_request(address, path);
+    const auto bytes = bytes_of(request);
     connection.output().assign(bytes.begin(), bytes.end());
-    Result<void> open;
-    while (open)
-        open = connection.pump(deadline);
-    if (open.error().sys_errno != ECONNRESET) return open.error();
-    const std::string_view text(
-        reinterpret_cast<const char*>(connection.input().data()), connection.input().size());
-    const std::size_t head = text.find("\r\n\r\n");
-    if (!text.starts_with("HTTP/1.") || head == std::string_view::npos)
-        return Error{Errc::format, 0, "GET " + address + path};
-    return HttpReply{parse_u64(text.substr(9, 3)).value_or(0), std::string(text.substr(head + 4))};
+    for (;;) {
+        const Result<void> open = connection.pump(deadline);
+        if (!open && open.error().sys_errno != ECONNRESET) return open.error();
+        auto response = http::parse_response(text_of(connection.input()), !open, bytes_max);
+        if (!response) continue;
+        if (response->status != 0 && !response->truncated) return std::move(*response);
+        return Error{Errc::format, 0, "GET " + address + path + ": no whole HTTP response"};
+    }
 }
 
 } // namespace promtact::cluster

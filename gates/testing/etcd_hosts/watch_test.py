@@ -673,7 +673,7 @@ class Counts(Watched):
         for request in [b"", b"GET /met", b"\xff" * 20000, b"PUT / HTTP/1.1\r\n\r\n"] * 10:
             client = socket.create_connection(tuple(watch.address.split(":")))
             self.machine.enter_context(client).sendall(request)
-        self.assertIn(b" 404 ", client.recv(100))
+        self.assertIn(b" 405 ", client.recv(100))
         text = scrape(watch.address)
         self.assertIn("promtact_watch_traced 1\n", text)
         if shutil.which("promtool"):

@@ -15,6 +15,7 @@
 
 #include <promtact/base/process.hpp>
 #include <promtact/client/client.hpp>
+#include <promtact/http/client.hpp>
 
 namespace promtact::cluster {
 
@@ -32,11 +33,7 @@ bool eventually(
     std::chrono::nanoseconds timeout = std::chrono::seconds(30));
 
 /// The answer of a health or metrics endpoint.
-struct HttpReply {
-    std::uint64_t status = 0;
-    std::string body{};
-};
-Result<HttpReply> http_get(const std::string& address, const std::string& path);
+Result<http::Response> http_get(const std::string& address, const std::string& path);
 
 /// What a new cluster consists of.
 struct Layout {
