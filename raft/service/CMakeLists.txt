@@ -65,7 +65,7 @@ promtact_test(raft_service WAITS TIMEOUT 180 FILES
   tests/bad_input_test.cpp tests/peers_test.cpp tests/requests_test.cpp tests/storage_test.cpp
   tests/recovery_test.cpp tests/lost_files_test.cpp tests/clones_test.cpp tests/snapshot_errors_test.cpp
   tests/copies_test.cpp tests/state_machine_test.cpp tests/upgrades_test.cpp
-  DEPENDS promtact::raft_service promtact::client promtact::raft_store)
+  DEPENDS promtact::raft_service promtact::client promtact::raft_kv promtact::raft_store)
 promtact_test(raft_service KIND kernel TIMEOUT 180 FILES tests/names_kernel_test.cpp
   DEPENDS promtact::raft_service promtact::client)
 if(PROMTACT_TESTS)

@@ -556,9 +556,8 @@ TEST_F(ServiceReturnedSnapshots, KeepATermAndAVoteFromInBetween) {
         EXPECT_TRUE(theirs.load_identity());
         const wire::Instance instance{candidate, theirs.identity().instances.at(candidate)};
         auto peer = connect(node().peer);
-        wire::encode(
-            wire::Hello{file.id(), candidate, 0, file.shared_settings(), "", {instance}},
-            peer.output());
+        const wire::Hello hello{file.id(), candidate, 0, file.shared_settings(), "", {instance}};
+        wire::encode(hello, peer.output());
         wire::encode(first_report(candidate), peer.output());
         wire::encode(
             raft::Message{
