@@ -13,7 +13,7 @@ promtact_library(base SOURCES os/atomic_file.cpp disk/block_device.cpp os/clock.
   disk/scratch_file.cpp os/sha256.cpp disk/storage_directory.cpp os/sys.cpp os/terminal.cpp
   os/log_queue.cpp os/unique_fd.cpp process/process.cpp markup/chart_axis.cpp markup/markup.cpp
   process/clock_tracer.cpp process/kernel_timeouts.cpp process/unshifted_time.cpp core/base64.cpp
-  text/user_text.cpp json/json_line.cpp
+  text/seconds_text.cpp text/user_text.cpp json/json_line.cpp
   process/file_inputs.cpp process/input_tracer.cpp process/wall_deadlines.cpp os/saved_failure.cpp
   os/private_files.cpp process/ignored_signals.cpp process/registers.cpp os/control_groups.cpp
   os/job_limits.cpp

@@ -7,6 +7,7 @@
 
 #include <promtact/base/choice.h>
 #include <promtact/base/durations.hpp>
+#include <promtact/base/seconds_text.hpp>
 
 namespace promtact {
 namespace {
@@ -66,6 +67,14 @@ TEST(Durations, RoundTripExactlyInOneUnit) {
             static_cast<std::int64_t>(promtact_mix64(i) >> (1 + i % 63))};
         EXPECT_EQ(*parse_duration(format_duration(duration)), duration);
     }
+}
+
+TEST(Durations, SecondsAreRoundedForReportsAndExactForMetrics) {
+    EXPECT_EQ(strings::seconds_text(1'996'000'000, 2), "2.00 s");
+    EXPECT_EQ(strings::seconds_text(1'996'000'000, 3), "1.996 s");
+    EXPECT_EQ(strings::exact_seconds(0), "0");
+    EXPECT_EQ(strings::exact_seconds(10'000'000'000), "10");
+    EXPECT_EQ(strings::exact_seconds(10'000'064'000), "10.000064");
 }
 
 } // namespace

@@ -1,17 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <promtact/base/metrics_text.hpp>
+#include <promtact/base/seconds_text.hpp>
 
 #include "report_internal.hpp"
 
 namespace promtact::gates::stalls {
 namespace {
-
-std::string seconds_text(std::uint64_t ns) {
-    std::string fraction = std::to_string(second_ns + ns % second_ns).substr(1);
-    fraction.erase(fraction.find_last_not_of('0') + 1);
-    return std::to_string(ns / second_ns) + (fraction.empty() ? "" : "." + fraction);
-}
 
 void write_probe_metrics(MetricsText& out, const ProbeTotals& probe, std::uint64_t outage_ns) {
     using Type = MetricsText::Type;
@@ -23,7 +18,7 @@ void write_probe_metrics(MetricsText& out, const ProbeTotals& probe, std::uint64
     family("successes_total", Type::counter, "Probes that succeeded.");
     out.sample(std::to_string(probe.successes));
     family("outage_seconds", Type::gauge, "Age of the outage in progress.");
-    out.sample(seconds_text(outage_ns));
+    out.sample(strings::exact_seconds(outage_ns));
     family("outages_total", Type::counter, "Outages that have ended, by what the server did.");
     for (std::size_t at = 0; at < doing_names.size(); ++at)
         out.sample(std::to_string(probe.by_doing[at]), {{"server", doing_names[at]}});
@@ -36,7 +31,7 @@ void write_hang_metrics(MetricsText& out, const Ledger& ledger, const Split& ope
         out.sample(std::to_string(ledger.hangs[wait].count), {{"wait", info(wait).id}});
     out.family("promtact_watch_hang_seconds", Type::gauge, "Age of the hang in progress.");
     for (const Wait wait : hang_waits)
-        out.sample(seconds_text(open_ns[wait]), {{"wait", info(wait).id}});
+        out.sample(strings::exact_seconds(open_ns[wait]), {{"wait", info(wait).id}});
 }
 
 } // namespace
@@ -54,21 +49,21 @@ std::string metrics_text(const Ledger& ledger, const Gauges& gauges) {
         "Requests that could not be timed, and lost records.");
     out.sample(std::to_string(gauges.untimed_calls));
     family("unfinished_seconds", Type::gauge, "Age of the oldest stall in progress.");
-    out.sample(seconds_text(gauges.unfinished_ns));
+    out.sample(strings::exact_seconds(gauges.unfinished_ns));
     family("stalls_total", Type::counter, "Stalls, by their largest wait.");
     for (const Wait wait : waits)
         out.sample(std::to_string(ledger.groups[wait].count), {{"wait", info(wait).id}});
     family("stalled_seconds_total", Type::counter, "Time in stalls, by what they waited for.");
     const Split stalled = ledger.stalled();
     for (const Wait wait : waits)
-        out.sample(seconds_text(stalled[wait]), {{"wait", info(wait).id}});
+        out.sample(strings::exact_seconds(stalled[wait]), {{"wait", info(wait).id}});
     write_hang_metrics(out, ledger, gauges.hang_ns);
     family("server_up", Type::gauge, "0 while the server has no process.");
     out.sample(gauges.up ? "1" : "0");
     family("restarts_total", Type::counter, "Starts of the server after the watch began.");
     out.sample(std::to_string(gauges.restarts));
     family("blind_seconds_total", Type::counter, "Time in which the watch itself did not run.");
-    out.sample(seconds_text(gauges.blind_ns));
+    out.sample(strings::exact_seconds(gauges.blind_ns));
     const ProbeTotals* probe = gauges.probe;
     if (probe != nullptr) write_probe_metrics(out, *probe, gauges.outage_ns);
     if (!gauges.traced) return out.text();
@@ -92,9 +87,10 @@ std::string metrics_text(const Ledger& ledger, const Gauges& gauges) {
         const SyncTimes& times = ledger.of(call);
         std::vector<MetricsText::Bucket> buckets(SyncTimes::bounds);
         for (std::size_t at = 0; at < buckets.size(); ++at)
-            buckets[at] = {seconds_text(SyncTimes::bound_ns(at)), times.at_most[at]};
+            buckets[at] = {strings::exact_seconds(SyncTimes::bound_ns(at)), times.at_most[at]};
         out.histogram(
-            buckets, times.latency.count(), seconds_text(times.sum_ns), {{"call", name_of(call)}});
+            buckets, times.latency.count(), strings::exact_seconds(times.sum_ns),
+            {{"call", name_of(call)}});
     }
     return out.text();
 }

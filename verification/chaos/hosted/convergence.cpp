@@ -9,15 +9,12 @@
 #include <fmt/ranges.h>
 
 #include <promtact/base/numbers.hpp>
+#include <promtact/base/seconds_text.hpp>
 
 #include "convergence_internal.hpp"
 
 namespace promtact::chaos::hosted {
 namespace {
-
-std::string end_time(const history::Operation& operation) {
-    return fmt::format("{:.3f} s", static_cast<double>(operation.end_ns) / 1e9);
-}
 
 std::uint64_t register_of(const history::Operation& operation) {
     PROMTACT_ASSERT(operation.key.starts_with('k'));
@@ -81,7 +78,7 @@ void Convergence::check_read(
     bad_read_.time_ns = record.end_ns;
     bad_read_.text = fmt::format(
         "in key {}, a read that node {} acknowledged at {} has {}", key + 1, record.node,
-        end_time(record), text);
+        strings::seconds_text(record.end_ns, 3), text);
 }
 
 void Convergence::add(std::vector<Update> all) {
@@ -93,7 +90,7 @@ void Convergence::add(std::vector<Update> all) {
             id, {node, record->begin_ns, text, record->function == history::Function::erase});
         if (record->outcome == history::Outcome::fail) updates_.rejected(id);
         if (record->outcome == history::Outcome::ok)
-            updates_.acknowledged(id, record->end_ns, end_time(*record));
+            updates_.acknowledged(id, record->end_ns, strings::seconds_text(record->end_ns, 3));
     }
 }
 

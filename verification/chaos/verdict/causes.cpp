@@ -10,6 +10,7 @@
 #include <fmt/core.h>
 
 #include <promtact/base/numbers.hpp>
+#include <promtact/base/seconds_text.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/scenario/kernel.hpp>
 
@@ -31,13 +32,11 @@ constexpr std::size_t sentences_max = 3; // of one kind
 constexpr std::size_t faults_max = 4;    // in one sentence
 constexpr std::size_t changes_max = 4;   // of one cut on one node
 
-std::string instant(std::uint64_t ns) {
-    return fmt::format("{:.3f} s", static_cast<double>(ns) / 1e9);
-}
-
 std::string titled(const FaultReport& fault) {
-    if (fault.end_ns <= fault.begin_ns) return fault.name() + " at " + instant(fault.begin_ns);
-    return fault.name() + " from " + instant(fault.begin_ns) + " to " + instant(fault.end_ns);
+    if (fault.end_ns <= fault.begin_ns)
+        return fault.name() + " at " + strings::seconds_text(fault.begin_ns, 3);
+    return fault.name() + " from " + strings::seconds_text(fault.begin_ns, 3) + " to " +
+           strings::seconds_text(fault.end_ns, 3);
 }
 
 std::uint32_t node_of(const Operation& operation) {
@@ -111,7 +110,7 @@ class Finder {
     // What each node was doing with its files when the fault came, and what a cut did to them.
     void list_changes(const FaultReport& fault, std::uint32_t only) {
         cited_.push_back(&fault);
-        const std::string when = instant(fault.begin_ns);
+        const std::string when = strings::seconds_text(fault.begin_ns, 3);
         std::map<std::uint32_t, std::vector<std::string>> by_node;
         for (const CutChange& last : fault.last_operations) {
             by_node[last.node].push_back(fmt::format(
@@ -135,7 +134,8 @@ class Finder {
                                one.action.kind == ActionKind::run;
             const bool over = one.finished && one.end_ns < window.begin_ns;
             if (one.started && there && !over && one.begin_ns <= window.end_ns)
-                titles.push_back(action_title(one.action) + " at " + instant(one.begin_ns));
+                titles.push_back(
+                    action_title(one.action) + " at " + strings::seconds_text(one.begin_ns, 3));
         }
         if (titles.size() > faults_max) {
             titles[faults_max] = fmt::format("and {} more", titles.size() - faults_max);
@@ -170,7 +170,7 @@ class Finder {
         say_last_fault(
             fmt::format(
                 "the first wrong answer came from node {} at {}", wrong->node,
-                instant(wrong->end_ns)),
+                strings::seconds_text(wrong->end_ns, 3)),
             last);
     }
 
@@ -183,7 +183,8 @@ class Finder {
     void explain_command() {
         const std::uint64_t end_ns = report_.command_end_ns.value_or(report_.duration_ns);
         say_last_fault(
-            "the command exited at " + instant(end_ns), last_before(any_node, end_ns, false));
+            "the command exited at " + strings::seconds_text(end_ns, 3),
+            last_before(any_node, end_ns, false));
     }
 
     // Ends the sentence with the faults of the window, and follows it with what their cuts changed.
@@ -265,8 +266,9 @@ class Finder {
         const Operation& missing = all_[lost.first_missing.value_or(lost.read)];
         return fmt::format(
             "{} was {} node {} at {}, and first missing on node {} at {}", describe_write(write),
-            lost.last_seen ? "last seen on" : "acknowledged by", seen.node, instant(seen.end_ns),
-            missing.node, instant(missing.end_ns));
+            lost.last_seen ? "last seen on" : "acknowledged by", seen.node,
+            strings::seconds_text(seen.end_ns, 3), missing.node,
+            strings::seconds_text(missing.end_ns, 3));
     }
 
     [[nodiscard]] bool reads_unwritten_value(const Operation& read) const {
@@ -298,7 +300,8 @@ class Finder {
             all_[std::ranges::max(cited, {}, [this](std::size_t one) { return all_[one].end_ns; })];
         say(fmt::format(
                 "the operations that conflict began on node {} at {}, and ended on node {} at {}",
-                first.node, instant(first.begin_ns), last.node, instant(last.end_ns)),
+                first.node, strings::seconds_text(first.begin_ns, 3), last.node,
+                strings::seconds_text(last.end_ns, 3)),
             {any_node, first.begin_ns, last.end_ns});
     }
 
@@ -310,7 +313,7 @@ class Finder {
         std::string sentence = fmt::format(
             "{}node {} had exited by {}; {}",
             exit.process == "main" ? "" : "sidecar " + exit.process + " of ", exit.node,
-            instant(exit.time_ns),
+            strings::seconds_text(exit.time_ns, 3),
             last == nullptr ? "no fault had started on that node"
                             : "the last fault to start on that node was " + titled(*last));
         if (cut != nullptr && cut != last) sentence += "; its last power cut was " + titled(*cut);
@@ -330,12 +333,13 @@ class Finder {
             const std::uint64_t begin_ns = report_.outage->begin_ns;
             if (violation.time_ns < begin_ns || violation.time_ns >= report_.outage->end_ns) {
                 return say(
-                    "a watch's silence reached maxOutage at " + instant(violation.time_ns),
+                    "a watch's silence reached maxOutage at " +
+                        strings::seconds_text(violation.time_ns, 3),
                     {any_node, 0, violation.time_ns});
             }
             return say(
-                "the outage began at " + instant(begin_ns) + ", and reached its limit at " +
-                    instant(violation.time_ns),
+                "the outage began at " + strings::seconds_text(begin_ns, 3) +
+                    ", and reached its limit at " + strings::seconds_text(violation.time_ns, 3),
                 {any_node, begin_ns, violation.time_ns});
         }
         const FaultReport* anywhere = last_before(any_node, violation.time_ns, false);
@@ -344,7 +348,7 @@ class Finder {
             "{} {} at {}; {}", violation_title(violation),
             violation.node == any_node ? "failed"
                                        : fmt::format("was seen on node {}", violation.node),
-            instant(violation.time_ns),
+            strings::seconds_text(violation.time_ns, 3),
             anywhere == nullptr ? "no fault had started"
                                 : "the last fault to start was " + titled(*anywhere));
         if (last != nullptr && last != anywhere)

@@ -7,6 +7,8 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include <promtact/base/seconds_text.hpp>
+
 #include "findings_internal.hpp"
 
 namespace promtact::chaos {
@@ -14,10 +16,6 @@ namespace findings {
 namespace {
 
 constexpr std::size_t rows_max = 10;
-
-std::string seconds(std::uint64_t ns) {
-    return fmt::format("{:.2f} s", static_cast<double>(ns) / 1e9);
-}
 
 std::string both(const LeaderOverlap& overlap) {
     return fmt::format("nodes {} and {}", overlap.first, overlap.second);
@@ -103,11 +101,12 @@ void add_lost_writes(history::Run& page, const Report& report) {
         const history::Operation& write = report.history.operations[lost.write];
         const auto place = [&](std::size_t index) {
             const history::Operation& read = report.history.operations[index];
-            return seconds(read.end_ns) + " on node " + read.node;
+            return strings::seconds_text(read.end_ns, 2) + " on node " + read.node;
         };
         table.rows.push_back(
             {describe_write(write), std::to_string(write.client), "node " + write.node,
-             seconds(write.end_ns), lost.last_seen ? place(*lost.last_seen) : "by no read",
+             strings::seconds_text(write.end_ns, 2),
+             lost.last_seen ? place(*lost.last_seen) : "by no read",
              place(first_missing(lost)) + (lost.on_some_nodes ? ", but not on all" : "")});
     }
     page.findings.push_back(std::move(table));
@@ -122,7 +121,8 @@ void add_cut_changes(history::Run& page, const Report& report) {
     for (const FaultReport& fault : report.faults) {
         for (const auto& [node, changes] : changes_by_node(fault, rows_max)) {
             table.rows.push_back(
-                {fault.name(), seconds(fault.begin_ns), std::to_string(node), changes});
+                {fault.name(), strings::seconds_text(fault.begin_ns, 2), std::to_string(node),
+                 changes});
         }
     }
     if (table.rows.size() > listed_max + 1) {
@@ -146,7 +146,9 @@ void add_leader_overlaps(history::Run& page, const Report& report) {
         if (row.spans.size() == drawn_max) break;
         row.spans.push_back({both(one), one.begin_ns, one.end_ns});
         if (row.spans.size() <= rows_max)
-            table.rows.push_back({both(one), seconds(one.begin_ns), seconds(one.end_ns)});
+            table.rows.push_back(
+                {both(one), strings::seconds_text(one.begin_ns, 2),
+                 strings::seconds_text(one.end_ns, 2)});
     }
     page.alerts.push_back(std::move(row));
     page.findings.push_back(std::move(table));
@@ -200,22 +202,21 @@ void add_findings(history::Run& page, const Report& report) {
 }
 
 std::string findings_text(const Report& report) {
-    using findings::seconds;
     constexpr std::size_t lines_max = 3;
     std::string text;
     const std::size_t overlaps = report.leader_overlaps.size();
     for (std::size_t i = 0; i < std::min(overlaps, lines_max); ++i) {
         const LeaderOverlap& one = report.leader_overlaps[i];
         text += fmt::format(
-            "two leaders: {} from {} to {}\n", findings::both(one), seconds(one.begin_ns),
-            seconds(one.end_ns));
+            "two leaders: {} from {} to {}\n", findings::both(one),
+            strings::seconds_text(one.begin_ns, 2), strings::seconds_text(one.end_ns, 2));
     }
     if (overlaps > lines_max) text += fmt::format("two leaders: {} more\n", overlaps - lines_max);
     if (!report.lost_writes.empty()) {
         const auto period = [&](std::size_t (*operation)(const LostWrite&)) {
             const auto bursts = findings::lost_bursts(report, operation);
-            return "from " + seconds(bursts.front().begin_ns) + " to " +
-                   seconds(bursts.back().end_ns);
+            return "from " + strings::seconds_text(bursts.front().begin_ns, 2) + " to " +
+                   strings::seconds_text(bursts.back().end_ns, 2);
         };
         text += fmt::format(
             "lost writes: {}, acknowledged {}\n  last seen {}, first missing {}\n",
@@ -224,8 +225,9 @@ std::string findings_text(const Report& report) {
     }
     if (report.load_end_ns) {
         text += fmt::format(
-            "read-back: from {} to {}, after the load has stopped\n", seconds(*report.load_end_ns),
-            seconds(report.duration_ns));
+            "read-back: from {} to {}, after the load has stopped\n",
+            strings::seconds_text(*report.load_end_ns, 2),
+            strings::seconds_text(report.duration_ns, 2));
     }
     return text;
 }

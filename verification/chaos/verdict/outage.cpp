@@ -12,6 +12,7 @@
 
 #include <promtact/base/durations.hpp>
 #include <promtact/base/numbers.hpp>
+#include <promtact/base/seconds_text.hpp>
 #include <promtact/scenario/kernel.hpp>
 
 #include "outage_internal.hpp"
@@ -282,14 +283,10 @@ std::optional<Outage> longest_gap(
     return meter.longest();
 }
 
-double in_seconds(std::uint64_t ns) {
-    return static_cast<double>(ns) / 1e9;
-}
-
 std::string in_words(const Outage& outage, std::string_view lacking) {
     std::string text = fmt::format(
-        "{:.2f} s without {}, from {:.2f} s to {:.2f} s", in_seconds(outage.length_ns()), lacking,
-        in_seconds(outage.begin_ns), in_seconds(outage.end_ns));
+        "{} without {}, from {} to {}", strings::seconds_text(outage.length_ns(), 2), lacking,
+        strings::seconds_text(outage.begin_ns, 2), strings::seconds_text(outage.end_ns, 2));
     if (outage.healthy.empty()) return text;
     const bool one = outage.healthy.size() == 1;
     return fmt::format(
@@ -408,8 +405,8 @@ void limit_outage(const Plan& plan, bool complete, Report& report, const Availab
             report.add(
                 Verdict::invalid,
                 fmt::format(
-                    "the {} cannot be applied, since the host stalled the run for {:.2f} s of {}",
-                    limit, outages::in_seconds(withheld_ns), text));
+                    "the {} cannot be applied, since the host stalled the run for {} of {}", limit,
+                    strings::seconds_text(withheld_ns, 2), text));
         }
         return true;
     };

@@ -9,6 +9,7 @@
 
 #include <fmt/core.h>
 
+#include <promtact/base/seconds_text.hpp>
 #include <promtact/consistency/bank.hpp>
 
 #include "read_back_internal.hpp"
@@ -19,7 +20,7 @@ namespace {
 using workload::Call;
 
 std::string acknowledged_at(const Call& call) {
-    return fmt::format("acknowledged at {:.3f} s", static_cast<double>(call.record.end_ns) / 1e9);
+    return "acknowledged at " + strings::seconds_text(call.record.end_ns, 3);
 }
 
 // Earlier reads may be stale, but in the end every node must have every element.
