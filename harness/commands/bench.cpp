@@ -14,6 +14,7 @@
 #include <promtact/gates/format.hpp>
 #include <promtact/gates/host_facts.hpp>
 #include <promtact/harness/command.hpp>
+#include <promtact/harness/fail.hpp>
 #include <promtact/harness/flags.hpp>
 #include <promtact/harness/outputs.hpp>
 
@@ -113,7 +114,7 @@ int write_picture(
     const std::string page =
         bench::ladder_page(results, "Measured " + run.started_at + ", commit " + run.commit);
     const auto written = write_output(path, page);
-    return written ? 0 : bench_fail("bench storage", describe(written.error()), 1);
+    return written ? 0 : fail("bench storage", describe(written.error()), 1);
 }
 
 // Without counters the ladder still measures; the columns stay empty.
@@ -142,8 +143,7 @@ int run_storage(
     const auto results = bench::run_ladder(bench::storage_ladder(), ladder);
     progress.clear();
     if (!results) {
-        return bench_fail(
-            "bench storage", describe(results.error()), bench_exit_of(results.error()));
+        return fail("bench storage", describe(results.error()), bench_exit_of(results.error()));
     }
     const bench::Circumstances circumstances{
         .directory = options.common.directory,
@@ -168,15 +168,15 @@ int storage_command(std::span<const std::string> words) {
     flags.footer(storage_footer);
     if (const auto exit = flags.parse(words.subspan(1))) return *exit;
     if (const auto wrong = bench_contradiction(options.common))
-        return bench_fail("bench storage", *wrong, 2);
+        return fail("bench storage", *wrong, 2);
     const auto duration = parse_duration(options.duration);
-    if (!duration) return bench_fail("bench storage", "--duration: " + duration.error().context, 2);
+    if (!duration) return fail("bench storage", "--duration: " + duration.error().context, 2);
     if (*duration < std::chrono::milliseconds(1) || *duration > std::chrono::minutes(1)) {
-        return bench_fail(
+        return fail(
             "bench storage", "--duration: " + options.duration + " is not within 1ms and 1m", 2);
     }
     if (const auto may = check_outputs({{options.picture, is_report_page}}); !may)
-        return bench_fail("bench storage", "--html: " + describe(may.error()), 2);
+        return fail("bench storage", "--html: " + describe(may.error()), 2);
     return run_storage(options, *duration, words);
 }
 
@@ -301,13 +301,13 @@ int bench_compare_command(std::span<const std::string> words) {
     flags.footer(fio_footer);
     if (const auto exit = flags.parse(words.subspan(1))) return *exit;
     if (const auto wrong = bench_contradiction(options.common))
-        return bench_fail("bench compare-fio", *wrong, 2);
+        return fail("bench compare-fio", *wrong, 2);
     const Started started;
     std::string text;
     auto records = compare_all(options, words, text);
     if (!records) {
         const char* const word = bench_exit_of(records.error()) == 77 ? "unsupported: " : "";
-        return bench_fail(
+        return fail(
             "bench compare-fio", word + describe(records.error()), bench_exit_of(records.error()));
     }
     const int code = bench_exit_code(*records);

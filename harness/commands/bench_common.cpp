@@ -8,6 +8,7 @@
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/numbers.hpp>
 #include <promtact/gates/host_facts.hpp>
+#include <promtact/harness/fail.hpp>
 #include <promtact/harness/outputs.hpp>
 
 #include "bench/report.hpp"
@@ -24,11 +25,6 @@ int print(const std::string& text) {
 }
 
 } // namespace
-
-int bench_fail(const std::string& command, const std::string& message, int code) {
-    std::fprintf(stderr, "promtact %s: %s\n", command.c_str(), message.c_str());
-    return code;
-}
 
 int bench_exit_of(const Error& error) {
     return error.code == Errc::unsupported || error.code == Errc::denied ? 77 : 1;
@@ -73,13 +69,13 @@ int bench_conclude(
     std::string text, const Started& started) {
     const auto campaign =
         bench::publish(records, common.out, common.host, common.directory, started.at());
-    if (!campaign) return bench_fail(command, describe(campaign.error()), 1);
+    if (!campaign) return fail(command, describe(campaign.error()), 1);
     if (!campaign->empty()) text += "result: " + campaign->string() + "\n";
     if (!common.json) return print(text);
     std::string json;
     for (const gates::GateRecord& record : records) {
         const auto one = gates::to_json(record);
-        if (!one) return bench_fail(command, describe(one.error()), 1);
+        if (!one) return fail(command, describe(one.error()), 1);
         json += *one;
     }
     return print(json);

@@ -31,8 +31,6 @@ void add_bench_flags(FlagSet& flags, BenchCommon& common);
 /// What is wrong with the common flags; fills in the seed.
 std::optional<std::string> bench_contradiction(BenchCommon& common);
 
-/// Prints the message and returns the code.
-int bench_fail(const std::string& command, const std::string& message, int code);
 /// 77 for what the host lacks or forbids, else 1.
 int bench_exit_of(const Error& error);
 /// The worst record decides: 1 failed, 5 inconclusive, 0 passed.

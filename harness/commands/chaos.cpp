@@ -22,6 +22,7 @@
 #include <promtact/chaos_search/program_scenario.hpp>
 #include <promtact/chaos_search/saved_scenario.hpp>
 #include <promtact/harness/conclusion.hpp>
+#include <promtact/harness/fail.hpp>
 #include <promtact/harness/long_run.hpp>
 #include <promtact/harness/outputs.hpp>
 #include <promtact/harness/word.hpp>
@@ -74,7 +75,7 @@ constexpr Bytes scenario_bytes_max{4U << 20};
 
 int report_error(const Error& error) {
     const bool plain = error.sys_errno == 0 && error.code != Errc::not_found;
-    print_lines(stderr, "promtact chaos: " + (plain ? error.context : describe(error)));
+    complain("chaos", plain ? error.context : describe(error));
     switch (error.code) {
     case Errc::unsupported:
     case Errc::denied:
@@ -513,14 +514,6 @@ int run_for_user(const std::string& socket_name, std::span<const std::string> ar
 
 } // namespace
 } // namespace chaos_command
-
-void print_lines(std::FILE* stream, std::string_view text) {
-    while (!text.empty()) {
-        const std::string_view line = text.substr(0, text.find('\n'));
-        std::fputs((printable(line) + '\n').c_str(), stream);
-        text.remove_prefix(std::min(line.size() + 1, text.size()));
-    }
-}
 
 int run_chaos(std::span<const std::string> arguments) {
     // The runner starts this in each node's namespace.

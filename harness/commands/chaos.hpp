@@ -2,7 +2,6 @@
 // Copyright the Promtact authors
 #pragma once
 
-#include <cstdio>
 #include <map>
 #include <span>
 #include <string>
@@ -19,9 +18,6 @@ struct RunOptions;
 namespace promtact::harness {
 
 int run_chaos(std::span<const std::string> arguments);
-
-/// Prints text from other programs so that it cannot act on the terminal.
-void print_lines(std::FILE* stream, std::string_view text);
 
 /// `promtact chaos set`, `heal` and `peer`. Empty if the arguments start with none of these.
 std::optional<int> run_chaos_verb(std::span<const std::string> arguments);

@@ -3,6 +3,7 @@
 #include "chaos_progress.hpp"
 
 #include <promtact/base/text.hpp>
+#include <promtact/harness/fail.hpp>
 
 #include "chaos.hpp"
 

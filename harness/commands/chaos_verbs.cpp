@@ -11,6 +11,7 @@
 
 #include <promtact/base/error_text.hpp>
 #include <promtact/chaos/live.hpp>
+#include <promtact/harness/fail.hpp>
 
 #include "chaos.hpp"
 
@@ -57,13 +58,11 @@ exit codes:
   77   unsupported or denied
 )";
 
-int fail(const Error& error) {
-    print_lines(
-        stderr, "promtact chaos: " + (error.sys_errno == 0 ? error.context : describe(error)));
+int fail_verb(const Error& error) {
     const std::map<Errc, int> codes{
         {Errc::invalid_argument, 2}, {Errc::refused, 3},      {Errc::not_found, 4}, {Errc::busy, 5},
         {Errc::timeout, 6},          {Errc::unsupported, 77}, {Errc::denied, 77}};
-    return codes.contains(error.code) ? codes.at(error.code) : 1;
+    return fail("chaos", error, codes.contains(error.code) ? codes.at(error.code) : 1);
 }
 
 void add_common(FlagSet& flags, std::uint64_t& run, std::string_view footer) {
@@ -86,7 +85,7 @@ int change(bool heal, std::span<const std::string> arguments) {
     add_common(flags, run, heal ? heal_footer : set_footer);
     if (const auto exit = flags.parse(arguments)) return *exit;
     const auto now = (heal ? chaos::heal_faults : chaos::set_faults)(run, faults.given());
-    if (!now) return fail(now.error());
+    if (!now) return fail_verb(now.error());
     print_lines(stdout, *now);
     return 0;
 }
@@ -100,7 +99,7 @@ int mark(bool begin, std::span<const std::string> arguments) {
         "Outside of a search and its reruns, it does nothing.\nGuide: docs/chaos/link.md\n");
     if (const auto exit = flags.parse(arguments)) return *exit;
     const Result<void> marked = chaos::mark_faults(begin);
-    return marked ? 0 : fail(marked.error());
+    return marked ? 0 : fail_verb(marked.error());
 }
 
 // The process becomes the command, so that its caller can signal it and wait for it.
@@ -112,17 +111,18 @@ int peer(std::span<const std::string> arguments) {
     std::vector<std::string> command(dashes + (dashes == arguments.end() ? 0 : 1), arguments.end());
     flags.trailing_command(command);
     if (const auto exit = flags.parse({arguments.begin(), dashes})) return *exit;
-    if (command.empty()) return fail({Errc::invalid_argument, 0, "a command must follow --"});
+    if (command.empty()) return fail_verb({Errc::invalid_argument, 0, "a command must follow --"});
     const Result<UniqueFd> where = chaos::open_peer(run);
-    if (!where) return fail(where.error());
+    if (!where) return fail_verb(where.error());
     if (::setns(where->get(), CLONE_NEWNET) != 0)
-        return fail(Error::from_errno(errno, "enter the peer's namespace: needs CAP_SYS_ADMIN"));
+        return fail_verb(
+            Error::from_errno(errno, "enter the peer's namespace: needs CAP_SYS_ADMIN"));
     std::vector<char*> words(command.size() + 1);
     std::ranges::transform(command, words.begin(), [](std::string& word) { return word.data(); });
     static_cast<void>(std::signal(SIGXFSZ, SIG_DFL)); // main() ignores it
     ::execvp(words[0], words.data());
     const int cause = errno;
-    return fail(
+    return fail_verb(
         {Errc::invalid_argument, 0, describe(Error::from_errno(cause, "run " + command[0]))});
 }
 

@@ -25,6 +25,7 @@
 #include <promtact/base/unique_fd.hpp>
 #include <promtact/consistency/isolation.hpp>
 #include <promtact/harness/conclusion.hpp>
+#include <promtact/harness/fail.hpp>
 #include <promtact/harness/flags.hpp>
 #include <promtact/harness/long_run.hpp>
 #include <promtact/harness/outputs.hpp>
@@ -318,13 +319,7 @@ int run_check(std::span<const std::string> arguments) {
     const std::new_handler previous = std::set_new_handler(exit_out_of_memory);
     const Result<int> exit_code = check_and_report(flags);
     std::set_new_handler(previous);
-    if (!exit_code) {
-        const Error& error = exit_code.error();
-        const std::string cause = error.sys_errno != 0 ? promtact::describe(error) : error.context;
-        std::fputs(fmt::format("promtact check: {}\n", cause).c_str(), stderr);
-        return 2;
-    }
-    return *exit_code;
+    return exit_code ? *exit_code : fail("check", exit_code.error(), 2);
 }
 
 } // namespace promtact::harness

@@ -15,6 +15,7 @@
 #include <promtact/base/shell_word.hpp>
 #include <promtact/base/unique_fd.hpp>
 #include <promtact/compose/convert.hpp>
+#include <promtact/harness/fail.hpp>
 #include <promtact/harness/outputs.hpp>
 #include <promtact/harness/word.hpp>
 
@@ -199,11 +200,7 @@ int run_compose(std::span<const std::string> arguments) {
     flags.footer(compose_command::footer);
     if (const auto exit = flags.parse(arguments)) return *exit;
     const Result<int> code = compose_command::convert(request);
-    if (code) return *code;
-    const Error& error = code.error();
-    print_lines(
-        stderr, "promtact compose: " + (error.sys_errno == 0 ? error.context : describe(error)));
-    return 2;
+    return code ? *code : fail("compose", code.error(), 2);
 }
 
 } // namespace promtact::harness

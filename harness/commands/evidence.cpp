@@ -14,6 +14,7 @@
 #include <promtact/base/read_file.hpp>
 #include <promtact/gates/evidence.hpp>
 #include <promtact/harness/command.hpp>
+#include <promtact/harness/fail.hpp>
 #include <promtact/harness/flags.hpp>
 #include <promtact/harness/word.hpp>
 #include <promtact/raft_sim/protocol.hpp>
@@ -94,28 +95,22 @@ void print_findings(const gates::Findings& findings) {
         std::fprintf(stderr, "%s\n", problem.c_str());
 }
 
-int fail_evidence(std::string_view message) {
-    std::fprintf(
-        stderr, "promtact evidence: %.*s\n", static_cast<int>(message.size()), message.data());
-    return 1;
-}
-
 int render_documents(const EvidenceOptions& options) {
     GitHistory history{fs::path(options.root)};
     gates::Findings findings;
     const gates::Evidence evidence =
         gates::load_evidence(options.root, gates::catalog(), history, findings);
     print_findings(findings);
-    if (!findings.problems.empty()) return fail_evidence("nothing was written");
+    if (!findings.problems.empty()) return fail("evidence", "nothing was written", 1);
     std::vector<gates::Document> documents = gates::render_evidence(evidence, gates::catalog());
     const auto readme = read_text_file(fs::path(options.root) / "README.md", readme_bytes_max);
     if (readme) {
         auto text = gates::render_readme(evidence, *readme);
-        if (!text) return fail_evidence(text.error().context + "; nothing was written");
+        if (!text) return fail("evidence", text.error().context + "; nothing was written", 1);
         documents.push_back({"README.md", std::move(*text)});
     }
     const auto changed = gates::write_documents(options.root, documents);
-    if (!changed) return fail_evidence(describe(changed.error()));
+    if (!changed) return fail("evidence", describe(changed.error()), 1);
     for (const fs::path& path : *changed)
         std::printf("%s\n", path.c_str());
     std::printf("%zu documents, %zu changed\n", documents.size(), changed->size());
@@ -138,7 +133,7 @@ int accept_command(std::span<const std::string> arguments) {
     const gates::Findings findings =
         gates::accept_campaigns(options.root, history, options.replace);
     print_findings(findings);
-    if (!findings.problems.empty()) return fail_evidence("no document was written");
+    if (!findings.problems.empty()) return fail("evidence", "no document was written", 1);
     return render_documents(options);
 }
 
@@ -151,9 +146,11 @@ int check_command(std::span<const std::string> arguments) {
         gates::check_evidence(options.root, gates::catalog(), history, raft_sim::properties());
     print_findings(findings);
     if (!findings.problems.empty()) {
-        return fail_evidence(
+        return fail(
+            "evidence",
             std::to_string(findings.problems.size()) +
-            (findings.problems.size() == 1 ? " problem" : " problems"));
+                (findings.problems.size() == 1 ? " problem" : " problems"),
+            1);
     }
     std::printf("evidence agrees with the results\n");
     return 0;

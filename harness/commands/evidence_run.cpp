@@ -19,6 +19,7 @@
 #include <promtact/base/text.hpp>
 #include <promtact/gates/format.hpp>
 #include <promtact/gates/host_facts.hpp>
+#include <promtact/harness/fail.hpp>
 #include <promtact/harness/flags.hpp>
 #include <promtact/harness/outputs.hpp>
 #include <promtact/harness/word.hpp>
@@ -62,11 +63,6 @@ struct EvidenceRunOptions {
     std::uint64_t minutes = 60;
     std::vector<std::string> command{};
 };
-
-int fail_evidence_run(const std::string& message, int code) {
-    std::fprintf(stderr, "promtact evidence run: %s\n", message.c_str());
-    return code;
-}
 
 std::vector<std::string> split(std::string_view text, char separator) {
     std::vector<std::string> parts;
@@ -161,12 +157,12 @@ Result<void> check_names(gates::GateRecord record, std::span<const std::string> 
 int run(const EvidenceRunOptions& options, std::span<const std::string> words) {
     gates::GateRecord record = record_of(options);
     if (const auto named = check_names(record, words); !named)
-        return fail_evidence_run(describe(named.error()), 2);
+        return fail("evidence run", describe(named.error()), 2);
     const OutputContext context{.read = {options.command.begin(), options.command.end()}};
     if (const auto may = check_outputs({{options.log, is_tagged_output}}, context); !may)
-        return fail_evidence_run("--log: " + describe(may.error()), 2);
+        return fail("evidence run", "--log: " + describe(may.error()), 2);
     if (const auto may = check_output_directory(options.out); !may)
-        return fail_evidence_run("--out: " + describe(may.error()), 1);
+        return fail("evidence run", "--out: " + describe(may.error()), 1);
     const Started started;
     const auto output = process::run(
         {.argv = options.command, .input = ""},
@@ -174,15 +170,15 @@ int run(const EvidenceRunOptions& options, std::span<const std::string> words) {
     if (output && !options.log.empty()) {
         if (const auto logged = write_tagged_output(options.log, output->out + output->err);
             !logged)
-            return fail_evidence_run(describe(logged.error()), 1);
+            return fail("evidence run", describe(logged.error()), 1);
     }
     const Result<int> code = judge(output, options.minutes, record);
-    if (!code) return fail_evidence_run(describe(code.error()), 1);
+    if (!code) return fail("evidence run", describe(code.error()), 1);
     record.run = started.finish("evidence", words, 0);
     std::vector<gates::GateRecord> records{std::move(record)};
     const auto campaign =
         bench::publish(records, options.out, options.host, fs::current_path(), started.at());
-    if (!campaign) return fail_evidence_run(describe(campaign.error()), 1);
+    if (!campaign) return fail("evidence run", describe(campaign.error()), 1);
     const gates::GateRecord& written = records.front();
     std::printf(
         "%s: %s; %s\n", written.id.c_str(), std::string(to_string(written.verdict)).c_str(),
@@ -212,10 +208,10 @@ int evidence_run_command(std::span<const std::string> words) {
     flags.footer(evidence_run_footer);
     if (const auto exit = flags.parse(words.subspan(1))) return *exit;
     if (options.id.empty() || options.title.empty() || options.qualifies.empty())
-        return fail_evidence_run("--id, --title and --qualifies are needed", 2);
+        return fail("evidence run", "--id, --title and --qualifies are needed", 2);
     if (!options.host.empty()) {
         if (const auto named = gates::check_host_name(options.host); !named)
-            return fail_evidence_run("--host: " + named.error().context, 2);
+            return fail("evidence run", "--host: " + named.error().context, 2);
     }
     return run(options, words);
 }

@@ -31,6 +31,7 @@
 #include <promtact/gates/result_links.hpp>
 #include <promtact/gates/runner.hpp>
 #include <promtact/harness/command.hpp>
+#include <promtact/harness/fail.hpp>
 #include <promtact/harness/flags.hpp>
 #include <promtact/harness/word.hpp>
 #include <promtact/netns/named_namespace.hpp>
@@ -142,16 +143,9 @@ struct RunOptions {
     std::vector<std::string> waived{};
 };
 
-int fail(std::string_view command, std::string_view message, int code) {
-    std::fprintf(
-        stderr, "promtact gates %.*s: %.*s\n", static_cast<int>(command.size()), command.data(),
-        static_cast<int>(message.size()), message.data());
-    return code;
-}
-
 int print_text(const std::string& text) {
     const bool written = std::fputs(text.c_str(), stdout) >= 0 && std::fflush(stdout) == 0;
-    return written ? 0 : fail("output", "cannot write to stdout", 1);
+    return written ? 0 : fail("gates output", "cannot write to stdout", 1);
 }
 
 void add_run_flags(FlagSet& flags, RunOptions& options) {
@@ -428,14 +422,14 @@ void avoid_unusable_out(gates::RunnerConfig& config) {
     config.results.push_back(out);
     if (!choose_default_folders(config)) config.hosts = out;
     if (config.hosts != out)
-        fail("run", "--out cannot be written; using " + config.hosts.string(), 0);
+        complain("gates run", "--out cannot be written; using " + config.hosts.string());
 }
 
 // Any other --out may hold an experiment, which must not become this host's verdict everywhere.
 void link_checkout_results(const fs::path& hosts) {
     if (hosts != default_hosts && !environment_value("PROMTACT_MAKE_COMMAND")) return;
     if (const Result<void> linked = gates::link_results(hosts); !linked)
-        fail("run", "other directories need --results: " + describe(linked.error()), 0);
+        complain("gates run", "other directories need --results: " + describe(linked.error()));
 }
 
 void announce_bulk_io(
@@ -468,25 +462,26 @@ int run_command(std::span<const std::string> arguments) {
     std::span<const std::string> words = arguments;
     if (!words.empty() && words.front() == "run") words = words.subspan(1);
     if (const std::optional<int> code = flags.parse(words); code.has_value()) return *code;
-    if (const auto wrong = contradiction(options); wrong.has_value()) return fail("run", *wrong, 2);
+    if (const auto wrong = contradiction(options); wrong.has_value())
+        return fail("gates run", *wrong, 2);
     Result<gates::RunnerConfig> config = config_of(options, arguments);
-    if (!config) return fail("run", "--seed: " + describe(config.error()), 2);
+    if (!config) return fail("gates run", "--seed: " + describe(config.error()), 2);
     const Result<gates::Profile> profile = options.profile.profile();
-    if (!profile) return fail("run", profile.error().context, 2);
+    if (!profile) return fail("gates run", profile.error().context, 2);
     config->options.profile = *profile;
     if (const Result<void> peers = options.peers.apply_to(*config, options.network_only); !peers)
-        return fail("run", peers.error().context, 2);
+        return fail("gates run", peers.error().context, 2);
     const auto plan = gates::plan_gates(config->catalog, config->selected, config->gate_class);
-    if (!plan) return fail("run", plan.error().context, 2);
+    if (!plan) return fail("gates run", plan.error().context, 2);
     if (options.out.empty()) {
         if (const Result<void> chosen = choose_default_folders(*config); !chosen)
-            return fail("run", describe(chosen.error()), 1);
+            return fail("gates run", describe(chosen.error()), 1);
     } else {
         avoid_unusable_out(*config);
     }
 
     const Result<fs::path> continued = read_checkpoint(options.checkpoint);
-    if (!continued) return fail("run", "--checkpoint: " + describe(continued.error()), 2);
+    if (!continued) return fail("gates run", "--checkpoint: " + describe(continued.error()), 2);
     config->continued = *continued;
 
     if (continued->empty()) announce_bulk_io(*plan, config->options);
@@ -502,9 +497,9 @@ int run_command(std::span<const std::string> arguments) {
     Printer printer(plan->size(), longest_id(*plan), !options.json);
     const Result<gates::RunOutcome> outcome = gates::run_gates(*config, printer);
     printer.clear();
-    if (!outcome) return fail("run", describe(outcome.error()), 1);
+    if (!outcome) return fail("gates run", describe(outcome.error()), 1);
     if (outcome->stopped_by != 0) {
-        static_cast<void>(fail("run", "stopped by a signal; nothing was written", 0));
+        complain("gates run", "stopped by a signal; nothing was written");
         return 128 + outcome->stopped_by;
     }
     link_checkout_results(config->hosts);
@@ -513,7 +508,7 @@ int run_command(std::span<const std::string> arguments) {
                                           : outcome_summary(*outcome, summary);
     if (print_text(text) != 0) return 1;
     const Result<void> saved = write_checkpoint(options.checkpoint, outcome->campaign);
-    return saved ? code : fail("run", "--checkpoint: " + describe(saved.error()), 1);
+    return saved ? code : fail("gates run", "--checkpoint: " + describe(saved.error()), 1);
 }
 
 int list_command(std::span<const std::string> arguments) {
@@ -556,7 +551,7 @@ int explain_command(std::span<const std::string> arguments) {
     flags.footer("examples:\n  promtact gates explain direct_wal\n\n" + std::string(look_exits));
     if (const std::optional<int> code = flags.parse(arguments); code.has_value()) return *code;
     const auto plan = gates::plan_gates(gates::catalog(), names, gates::GateClass::full);
-    if (!plan) return fail("explain", plan.error().context, 2);
+    if (!plan) return fail("gates explain", plan.error().context, 2);
     const gates::GateInfo& info = *plan->back()->info;
     return print_text(explanation(info, last_control(gates::result_folders(results), info.id)));
 }
@@ -572,9 +567,9 @@ int compare_command(std::span<const std::string> arguments) {
         std::string(look_exits));
     if (const std::optional<int> code = flags.parse(arguments); code.has_value()) return *code;
     const auto a = gates::load_campaign(directories[0]);
-    if (!a) return fail("compare", describe(a.error()), 2);
+    if (!a) return fail("gates compare", describe(a.error()), 2);
     const auto b = gates::load_campaign(directories[1]);
-    if (!b) return fail("compare", describe(b.error()), 2);
+    if (!b) return fail("gates compare", describe(b.error()), 2);
     const gates::Comparison comparison = gates::compare_campaigns(*a, *b);
     return print_text(
         json ? gates::comparison_json(*a, *b, comparison)
@@ -583,7 +578,7 @@ int compare_command(std::span<const std::string> arguments) {
 
 int reap_namespaces() {
     const auto report = netns::reap_dead_owners();
-    if (!report) return fail("reap", describe(report.error()), 1);
+    if (!report) return fail("gates reap", describe(report.error()), 1);
     for (const std::string& name : report->removed)
         static_cast<void>(print_text("removed namespace " + name + "\n"));
     for (const std::string& name : report->left)
@@ -612,13 +607,13 @@ int reap_command(std::span<const std::string> arguments) {
         const FileKind kind = file_kind(folder);
         const bool fine = folder.empty() || kind == FileKind::directory ||
                           (folder == default_hosts && kind == FileKind::absent);
-        if (!fine) return fail("reap", folder + " is not a directory", 2);
+        if (!fine) return fail("gates reap", folder + " is not a directory", 2);
     }
     auto removed = gates::reap_campaigns(out);
-    if (!removed) return fail("reap", describe(removed.error()), 1);
+    if (!removed) return fail("gates reap", describe(removed.error()), 1);
     if (!directory.empty()) {
         const auto more = gates::reap_stale(directory);
-        if (!more) return fail("reap", describe(more.error()), 1);
+        if (!more) return fail("gates reap", describe(more.error()), 1);
         removed->insert(removed->end(), more->begin(), more->end());
     }
     for (const fs::path& path : *removed)
@@ -654,13 +649,13 @@ int run_gates(std::span<const std::string> arguments) {
     if (first == "run" || first.starts_with("-")) return run_command(arguments);
     if (first.find('/') != std::string::npos || file_kind(first) == FileKind::directory) {
         return fail(
-            printable(first),
+            "gates " + first,
             "is no verb; to test that directory: promtact gates --host-only --directory " +
                 printable(shell_word(first)),
             2);
     }
     return fail(
-        first,
+        "gates " + first,
         "is not list, run, explain, compare, summary, watch, reap, listen or plug-pull; to run a "
         "gate: "
         "promtact gates run GATE",

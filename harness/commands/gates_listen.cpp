@@ -11,6 +11,7 @@
 #include <promtact/base/env.hpp>
 #include <promtact/base/error_text.hpp>
 #include <promtact/gates/listener.hpp>
+#include <promtact/harness/fail.hpp>
 #include <promtact/harness/long_run.hpp>
 
 #include "commands/gates_peer.hpp"
@@ -33,11 +34,6 @@ exit codes:
   2   bad flag, address or token
 )";
 
-int fail(std::string_view message, int code) {
-    std::fputs(fmt::format("promtact gates listen: {}\n", message).c_str(), stderr);
-    return code;
-}
-
 bool print(const std::string& text) {
     return std::fputs(text.c_str(), stdout) >= 0 && std::fflush(stdout) == 0;
 }
@@ -46,7 +42,6 @@ bool print(const std::string& text) {
 } // namespace gates_listen
 
 int run_gates_listen(std::span<const std::string> arguments) {
-    using gates_listen::fail;
     gates::ListenerOptions options{.token = environment_value("PROMTACT_TOKEN").value_or("")};
     std::string lifetime = "1h";
     FlagSet flags(
@@ -56,22 +51,24 @@ int run_gates_listen(std::span<const std::string> arguments) {
     flags.text("duration,lifetime=DURATION", lifetime, "exit after this time, at most 24h");
     flags.footer(gates_listen::footer);
     if (const std::optional<int> code = flags.parse(arguments)) return *code;
-    if (options.address.empty()) return fail("--address is required", 2);
+    if (options.address.empty()) return fail("gates listen", "--address is required", 2);
     const auto parsed = parse_duration(lifetime);
-    if (!parsed) return fail("--lifetime: " + parsed.error().context, 2);
+    if (!parsed) return fail("gates listen", "--lifetime: " + parsed.error().context, 2);
     if (parsed->count() == 0 || *parsed > std::chrono::hours{24})
-        return fail("--lifetime must be greater than 0 and at most 24h", 2);
+        return fail("gates listen", "--lifetime must be greater than 0 and at most 24h", 2);
     options.lifetime = *parsed;
 
     const InterruptGuard guard;
     Result<gates::Listener> listener = gates::Listener::open(options);
-    if (!listener) return fail(describe(listener.error()), listener.error().sys_errno == 0 ? 2 : 1);
+    if (!listener)
+        return fail(
+            "gates listen", describe(listener.error()), listener.error().sys_errno == 0 ? 2 : 1);
     const gates::Peer peer = listener->peer();
     if (!gates_listen::print(fmt::format(
             "listening on {0} (TCP and UDP) for {2}\ntoken {1}\non the host to test:\n"
             "  PROMTACT_TOKEN={1} promtact gates --peer {0}\n",
             peer.address, peer.token, lifetime)))
-        return fail("cannot write to stdout", 1);
+        return fail("gates listen", "cannot write to stdout", 1);
     listener->serve(&InterruptGuard::seen, [](std::string_view line) {
         static_cast<void>(
             gates_listen::print(fmt::format("{} {}\n", format_utc(unix_seconds_now()), line)));

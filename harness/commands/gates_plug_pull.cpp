@@ -20,6 +20,7 @@
 #include <promtact/gates/format.hpp>
 #include <promtact/gates/plug_pull.hpp>
 #include <promtact/harness/command.hpp>
+#include <promtact/harness/fail.hpp>
 #include <promtact/harness/long_run.hpp>
 #include <promtact/harness/word.hpp>
 
@@ -55,15 +56,6 @@ exit codes:
   1   verify: fail, vacuous or error; write: it ended, so this host kept its power
   2   bad flag or a missing directory
 )";
-
-void say(std::string_view message) {
-    std::fputs(fmt::format("promtact gates plug-pull: {}\n", printable(message)).c_str(), stderr);
-}
-
-int fail(std::string_view message, int code) {
-    say(message);
-    return code;
-}
 
 // The flags that both verbs have.
 struct Target {
@@ -115,16 +107,16 @@ int write_blocks(std::span<const std::string> arguments) {
     flags.text("duration=DURATION", duration, "give up if the power is still on after this time");
     if (const std::optional<int> code = flags.parse(arguments)) return *code;
     const Result<gates::Peer> peer = target.peer();
-    if (!peer) return fail(peer.error().context, 2);
+    if (!peer) return fail("gates plug-pull", peer.error().context, 2);
     const auto limit = parse_duration(duration);
-    if (!limit) return fail("--duration: " + limit.error().context, 2);
+    if (!limit) return fail("gates plug-pull", "--duration: " + limit.error().context, 2);
     if (limit->count() == 0 || *limit > std::chrono::hours{24})
-        return fail("--duration must be greater than 0 and at most 24h", 2);
+        return fail("gates plug-pull", "--duration must be greater than 0 and at most 24h", 2);
 
     std::error_code ignored;
     const std::filesystem::path directory = std::filesystem::absolute(target.directory, ignored);
     const Result<UniqueFd> witness = start_witness(directory);
-    if (!witness) return fail(describe(witness.error()), 1);
+    if (!witness) return fail("gates plug-pull", printable(describe(witness.error())), 1);
     const InterruptGuard guard;
     const Result<std::uint64_t> blocks = gates::write_plug_pull(
         {.peer = *peer,
@@ -132,9 +124,11 @@ int write_blocks(std::span<const std::string> arguments) {
          .duration = *limit,
          .witness = witness->get(),
          .stop = &InterruptGuard::seen,
-         .log = &say});
-    if (!blocks) return fail(describe(blocks.error()), 1);
-    return fail("stopped after " + gates::grouped(*blocks) + " blocks without a power cut", 1);
+         .log = [](std::string_view line) { complain("gates plug-pull", printable(line)); }});
+    if (!blocks) return fail("gates plug-pull", printable(describe(blocks.error())), 1);
+    return fail(
+        "gates plug-pull",
+        "stopped after " + gates::grouped(*blocks) + " blocks without a power cut", 1);
 }
 
 int verify_blocks(std::span<const std::string> arguments) {
@@ -150,13 +144,13 @@ int verify_blocks(std::span<const std::string> arguments) {
     flags.flag("json", json, "print one JSON object instead of lines");
     if (const std::optional<int> code = flags.parse(arguments)) return *code;
     const Result<gates::Peer> peer = target.peer();
-    if (!peer) return fail(peer.error().context, 2);
+    if (!peer) return fail("gates plug-pull", peer.error().context, 2);
 
     std::vector<std::string> words{"run", "plug_pull"};
     words.insert(words.end(), arguments.begin(), arguments.end());
     if (const int code = run_gates(words); code != 0) return code;
     if (const Result<void> cleared = gates::clear_plug_pull(*peer, target.directory); !cleared)
-        say("warning: " + describe(cleared.error()));
+        complain("gates plug-pull", "warning: " + describe(cleared.error()));
     return 0;
 }
 
@@ -172,7 +166,7 @@ int run_gates_plug_pull(std::span<const std::string> arguments) {
         return 0;
     }
     if (verb != "help" && verb != "-h" && verb != "-help" && verb != "--help")
-        return gates_plug_pull::fail("needs the verb write or verify; -h explains both", 2);
+        return fail("gates plug-pull", "needs the verb write or verify; -h explains both", 2);
     const std::string text = fmt::format(
         "{}{}{}{}", gates_plug_pull::summary, gates_plug_pull::examples, gates_plug_pull::usage,
         gates_plug_pull::footer);

@@ -13,6 +13,7 @@
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/gates/fleet.hpp>
+#include <promtact/harness/fail.hpp>
 #include <promtact/harness/flags.hpp>
 #include <promtact/harness/outputs.hpp>
 #include <promtact/harness/word.hpp>
@@ -54,11 +55,6 @@ struct Outputs {
     bool json = false;
 };
 
-int fail(std::string_view message, int code) {
-    std::fputs(("promtact gates summary: " + printable(message) + "\n").c_str(), stderr);
-    return code;
-}
-
 // One output that cannot be written does not stop the others.
 bool write_outputs(
     const Outputs& outputs, const gates::Fleet& fleet, const OutputContext& context) {
@@ -71,7 +67,7 @@ bool write_outputs(
         if (saved) saved = write_output(output.path, render(fleet));
         if (saved) return;
         accepted.pop_back();
-        written = fail(describe(saved.error()), 7) == 0;
+        written = fail("gates summary", describe(saved.error()), 7) == 0;
     };
     save({outputs.html, is_report_page}, [&](const gates::Fleet& all) {
         return gates::fleet_html(all, fs::path(outputs.html).parent_path());
@@ -84,7 +80,7 @@ bool write_outputs(
     save({outputs.json_file, marked_with("\"promtact.gates-summary/")}, gates::fleet_json);
     const std::string text = outputs.json ? gates::fleet_json(fleet) : gates::fleet_text(fleet);
     if (std::fputs(text.c_str(), stdout) < 0 || std::fflush(stdout) != 0)
-        written = fail("cannot write to stdout", 7) == 0;
+        written = fail("gates summary", "cannot write to stdout", 7) == 0;
     return written;
 }
 
@@ -92,7 +88,6 @@ bool write_outputs(
 } // namespace gates_summary
 
 int run_gates_summary(std::span<const std::string> arguments) {
-    using gates_summary::fail;
     gates_summary::Outputs outputs;
     std::vector<std::string> folders;
     std::vector<std::string> lists;
@@ -115,13 +110,14 @@ int run_gates_summary(std::span<const std::string> arguments) {
     flags.footer(gates_summary::footer);
     if (const std::optional<int> code = flags.parse(arguments)) return *code;
     const Result<gates::Profile> profile = question.profile();
-    if (!profile) return fail(profile.error().context, 2);
+    if (!profile) return fail("gates summary", profile.error().context, 2);
 
     using Paths = std::vector<std::filesystem::path>;
     Result<std::vector<gates::FleetHost>> hosts =
         gates::find_hosts(Paths(folders.begin(), folders.end()), Paths(lists.begin(), lists.end()));
-    if (!hosts) return fail(describe(hosts.error()), 2);
-    if (hosts->empty()) return fail("there are no results in " + strings::joined(folders), 2);
+    if (!hosts) return fail("gates summary", printable(describe(hosts.error())), 2);
+    if (hosts->empty())
+        return fail("gates summary", "there are no results in " + strings::joined(folders), 2);
     gates::read_hosts(
         *hosts, {.now_s = unix_seconds_now(), .max_s = static_cast<std::int64_t>(age_hours) * 3600},
         *profile);

@@ -14,6 +14,7 @@
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/kernel_text.hpp>
 #include <promtact/gates/watch.hpp>
+#include <promtact/harness/fail.hpp>
 #include <promtact/harness/flags.hpp>
 #include <promtact/harness/long_run.hpp>
 #include <promtact/harness/outputs.hpp>
@@ -50,11 +51,6 @@ bool print(const std::string& text, std::FILE* stream) {
 
 void notice(const std::string& line) {
     print(line + "\n", stderr);
-}
-
-int fail(const std::string& message, int code) {
-    notice("promtact gates watch: " + message);
-    return code;
 }
 
 Result<std::chrono::nanoseconds> positive(const std::string& flag, const std::string& text) {
@@ -134,6 +130,7 @@ std::optional<int> parse_discreetly(FlagSet& flags, std::span<const std::string>
     print(outcome.out, stdout);
     if (outcome.err.empty()) return outcome.exit;
     return fail(
+        "gates watch",
         "an argument is wrong, and is not shown because it may belong to the probe; give --probe "
         "one quoted word that is not empty, or leave it out to see the error",
         2);
@@ -147,7 +144,7 @@ int run(gates::WatchOptions options, const std::string& html, bool json) {
                     format_utc_compact(unix_seconds_now()) + ".html";
     }
     const Result<void> writable = check_outputs({page});
-    if (!writable && !html.empty()) return fail(describe(writable.error()), 2);
+    if (!writable && !html.empty()) return fail("gates watch", describe(writable.error()), 2);
     if (!writable) notice("there will be no page without --html: " + describe(writable.error()));
 
     const InterruptGuard guard;
@@ -158,22 +155,21 @@ int run(gates::WatchOptions options, const std::string& html, bool json) {
         printed = print(line + "\n", json ? stderr : stdout) && printed;
     };
     const Result<gates::WatchReport> report = gates::watch_server(options);
-    if (!report) return fail(describe(report.error()), 2);
+    if (!report) return fail("gates watch", describe(report.error()), 2);
     // The summary comes first, because the page may go to the very disk that hangs.
     printed = print(json ? report->json : report->text, stdout) && printed;
     if (writable) {
         const Result<void> written = replace_output(page, report->html);
-        if (!written) return fail(describe(written.error()), 7);
+        if (!written) return fail("gates watch", describe(written.error()), 7);
         notice("page: " + page.path.string());
     }
-    return printed ? report->exit_code : fail("cannot write the output", 7);
+    return printed ? report->exit_code : fail("gates watch", "cannot write the output", 7);
 }
 
 } // namespace
 } // namespace gates_watch
 
 int run_gates_watch(std::span<const std::string> arguments) {
-    using gates_watch::fail;
     gates::WatchOptions options;
     std::uint64_t pid = 0;
     std::string duration;
@@ -197,24 +193,25 @@ int run_gates_watch(std::span<const std::string> arguments) {
     flags.footer(gates_watch::footer);
     if (const auto code = gates_watch::parse_discreetly(flags, arguments)) return *code;
     if (const auto applied = probe.apply_to(options); !applied)
-        return fail(applied.error().context, 2);
+        return fail("gates watch", applied.error().context, 2);
     const int selected = int{pid != 0} + int{!options.unit.empty()} + int{!options.cgroup.empty()};
-    if (selected == 0) return fail("--unit, --cgroup or --pid is required", 2);
-    if (selected > 1) return fail("give only one of --unit, --cgroup and --pid", 2);
+    if (selected == 0) return fail("gates watch", "--unit, --cgroup or --pid is required", 2);
+    if (selected > 1) return fail("gates watch", "give only one of --unit, --cgroup and --pid", 2);
     options.pid = static_cast<std::uint32_t>(pid);
     const Result<gates::Profile> profile = system.profile();
-    if (!profile) return fail(profile.error().context, 2);
+    if (!profile) return fail("gates watch", profile.error().context, 2);
     options.profile = *profile;
     options.slow = std::chrono::nanoseconds(profile->sync_p99_ns);
     if (!slow.empty()) {
         const auto threshold = gates_watch::positive("--slow", slow);
-        if (!threshold) return fail(threshold.error().context, 2);
-        if (*threshold > std::chrono::minutes{1}) return fail("--slow must be at most 1m", 2);
+        if (!threshold) return fail("gates watch", threshold.error().context, 2);
+        if (*threshold > std::chrono::minutes{1})
+            return fail("gates watch", "--slow must be at most 1m", 2);
         options.slow = *threshold;
     }
     if (!duration.empty()) {
         const auto length = gates_watch::positive("--duration", duration);
-        if (!length) return fail(length.error().context, 2);
+        if (!length) return fail("gates watch", length.error().context, 2);
         options.duration = *length;
     }
     return gates_watch::run(std::move(options), html, json);

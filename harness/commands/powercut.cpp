@@ -25,6 +25,7 @@
 #include <promtact/durability/rootless.hpp>
 #include <promtact/durability/runner.hpp>
 #include <promtact/harness/conclusion.hpp>
+#include <promtact/harness/fail.hpp>
 #include <promtact/harness/flags.hpp>
 #include <promtact/harness/long_run.hpp>
 #include <promtact/harness/outputs.hpp>
@@ -118,7 +119,7 @@ constexpr std::array<Setting, 27> settings{{
 
 int report_error(const Error& error, bool json) {
     const std::string message = error.sys_errno == 0 ? error.context : describe(error);
-    print_lines(stderr, "promtact powercut: " + message);
+    complain("powercut", message);
     if (error.code == Errc::unsupported || error.code == Errc::denied) {
         JsonWriter writer;
         writer.field("schema", "promtact.powercut/1");

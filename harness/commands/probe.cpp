@@ -23,6 +23,7 @@
 #include <promtact/gates/runner.hpp>
 #include <promtact/gates/standing.hpp>
 #include <promtact/harness/command.hpp>
+#include <promtact/harness/fail.hpp>
 #include <promtact/harness/flags.hpp>
 #include <promtact/harness/word.hpp>
 #include <promtact/uring/ring.hpp>
@@ -222,10 +223,7 @@ int run_probe(std::span<const std::string> arguments) {
     flags.footer(probe_footer);
     if (const auto exit = flags.parse(arguments)) return *exit;
     const Result<gates::Profile> profile = options.profile.profile();
-    if (!profile) {
-        std::fputs(fmt::format("promtact probe: {}\n", profile.error().context).c_str(), stderr);
-        return 2;
-    }
+    if (!profile) return fail("probe", profile.error().context, 2);
 
     if (options.directory.empty())
         options.directory = options.report || options.json ? default_directory("probe") : ".";

@@ -10,6 +10,7 @@
 
 #include <promtact/base/durations.hpp>
 #include <promtact/base/error_text.hpp>
+#include <promtact/harness/fail.hpp>
 #include <promtact/harness/flags.hpp>
 #include <promtact/harness/long_run.hpp>
 #include <promtact/harness/outputs.hpp>
@@ -135,10 +136,8 @@ int run_verify(std::span<const std::string> arguments) {
     if (request.list && !flags.given("model")) request.models = "all";
     const Result<int> exit = verify_request(request);
     if (exit) return *exit;
-    const Error& error = exit.error();
-    const std::string text = error.sys_errno == 0 ? error.context : describe(error);
-    std::fputs(("promtact verify: " + text + '\n').c_str(), stderr);
-    return error.code == Errc::cancelled ? exit_interrupted() : 2;
+    return fail(
+        "verify", exit.error(), exit.error().code == Errc::cancelled ? exit_interrupted() : 2);
 }
 
 } // namespace promtact::harness

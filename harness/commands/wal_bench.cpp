@@ -10,6 +10,7 @@
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/numbers.hpp>
 #include <promtact/gates/format.hpp>
+#include <promtact/harness/fail.hpp>
 #include <promtact/harness/flags.hpp>
 
 #include "bench/fio.hpp"
@@ -95,7 +96,7 @@ int run(const WalBenchOptions& options, std::span<const std::string> words) {
     const Started started;
     const auto refused = [](const Error& error) {
         const char* const word = bench_exit_of(error) == 77 ? "unsupported: " : "";
-        return bench_fail(command, word + describe(error), bench_exit_of(error));
+        return fail(command, word + describe(error), bench_exit_of(error));
     };
     const auto version = bench::fio_version();
     if (!version) return refused(version.error());
@@ -144,8 +145,7 @@ int wal_bench(std::span<const std::string> words) {
     flags.flag("stores", options.stores, "also compare with other stores");
     flags.footer(wal_bench_footer);
     if (const auto exit = flags.parse(words)) return *exit;
-    if (const auto wrong = bench_contradiction(options.common))
-        return bench_fail(command, *wrong, 2);
+    if (const auto wrong = bench_contradiction(options.common)) return fail(command, *wrong, 2);
     return run(options, words);
 }
 

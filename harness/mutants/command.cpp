@@ -12,6 +12,7 @@
 #include <promtact/base/job_limits.hpp>
 #include <promtact/base/numbers.hpp>
 #include <promtact/gates/host_facts.hpp>
+#include <promtact/harness/fail.hpp>
 #include <promtact/harness/flags.hpp>
 #include <promtact/harness/long_run.hpp>
 #include <promtact/harness/outputs.hpp>
@@ -82,11 +83,6 @@ std::string together(const harness::FlagSet& set, const Flags& flags) {
     const auto other = set.given_besides(
         {"again", "count", "from", "scenarios", "timeout", "faults", "jobs", "shrink-runs"});
     return other ? *other + " has no meaning with --again" : "";
-}
-
-int refuse(const std::string& text) {
-    std::fputs(("promtact mutants: " + text + "\n").c_str(), stderr);
-    return 2;
 }
 
 /// What an interrupted command says at its end.
@@ -299,18 +295,19 @@ int run_score(std::span<const std::string> arguments) {
         "Injects one bug at a time into Raft and reports which mutants are killed.");
     define(set, flags);
     if (const auto exit = set.parse(arguments)) return *exit;
-    if (const std::string wrong = together(set, flags); !wrong.empty()) return refuse(wrong);
+    if (const std::string wrong = together(set, flags); !wrong.empty())
+        return harness::fail("mutants", wrong, 2);
     const auto options = options_of(flags);
-    if (!options) return refuse(describe(options.error()));
+    if (!options) return harness::fail("mutants", describe(options.error()), 2);
     const auto numbers = chosen_ones(flags);
-    if (!numbers) return refuse(describe(numbers.error()));
+    if (!numbers) return harness::fail("mutants", describe(numbers.error()), 2);
     const auto out = file_of(flags.out);
-    if (!out) return refuse(describe(out.error()));
+    if (!out) return harness::fail("mutants", describe(out.error()), 2);
     const InterruptGuard guard;
     const bool again = !flags.again.empty();
     const auto scores =
         again ? look_again(flags, *options) : look_for_all(flags, *options, *numbers, *out);
-    if (!scores) return refuse(describe(scores.error()));
+    if (!scores) return harness::fail("mutants", describe(scores.error()), 2);
     if (InterruptGuard::seen()) return interrupted(flags, *out, scores->size());
     if (again) return judge(*scores, 90); // one in ten may stay hidden
     if (flags.only.empty()) print_absent();

@@ -6,6 +6,7 @@
 #include <cstdio>
 
 #include <promtact/base/error_text.hpp>
+#include <promtact/harness/fail.hpp>
 #include <promtact/harness/long_run.hpp>
 
 #include "bench/service/comparison.hpp"
@@ -57,10 +58,9 @@ int run_bench_service(std::span<const std::string> arguments) {
     flags.flag("basic", options.basic, "skip overload, the large key space and TLS");
     flags.footer(bench_service_footer);
     if (const auto exit = flags.parse(arguments.subspan(1))) return *exit;
-    if (const auto wrong = bench_contradiction(common)) return bench_fail(name, *wrong, 2);
+    if (const auto wrong = bench_contradiction(common)) return fail(name, *wrong, 2);
     if (!options.basic && options.keys * (options.value_bytes + 128) > (std::uint64_t{2} << 30)) {
-        return bench_fail(
-            name, "--keys and --value-bytes need over 2 GiB per member; lower one", 2);
+        return fail(name, "--keys and --value-bytes need over 2 GiB per member; lower one", 2);
     }
     options.directory = common.directory;
     options.etcd = peer == "etcd";
@@ -73,7 +73,7 @@ int run_bench_service(std::span<const std::string> arguments) {
     const Started started;
     const auto comparison = bench::compare_service(options);
     if (!comparison) {
-        return bench_fail(
+        return fail(
             name, describe(comparison.error()),
             InterruptGuard::seen() ? exit_interrupted() : bench_exit_of(comparison.error()));
     }

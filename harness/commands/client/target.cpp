@@ -9,6 +9,7 @@
 
 #include <promtact/base/durations.hpp>
 #include <promtact/base/error_text.hpp>
+#include <promtact/harness/fail.hpp>
 #include <promtact/harness/word.hpp>
 
 #include "commands/client/commands.hpp"
@@ -95,7 +96,7 @@ int report(std::string_view command, const Error& error) {
     std::fflush(stdout);
     std::istringstream lines(message_of(error));
     for (std::string line; std::getline(lines, line);)
-        std::fputs(fmt::format("promtact {}: {}\n", command, printable(line)).c_str(), stderr);
+        complain(command, line);
     constexpr std::pair<Errc, int> codes[] = {{Errc::invalid_argument, 2}, {Errc::refused, 3},
                                               {Errc::not_found, 4},        {Errc::busy, 5},
                                               {Errc::indeterminate, 6},    {Errc::corrupt, 7}};

@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include <promtact/base/error_text.hpp>
+#include <promtact/harness/fail.hpp>
+#include <promtact/harness/word.hpp>
+
+namespace promtact::harness {
+
+void print_lines(std::FILE* stream, std::string_view text) {
+    while (!text.empty()) {
+        const std::string_view line = text.substr(0, text.find('\n'));
+        std::fputs((printable(line) + '\n').c_str(), stream);
+        text.remove_prefix(std::min(line.size() + 1, text.size()));
+    }
+}
+
+void complain(std::string_view command, std::string_view message) {
+    print_lines(stderr, fmt::format("promtact {}: {}", command, message));
+}
+
+int fail(std::string_view command, std::string_view message, int code) {
+    complain(command, message);
+    return code;
+}
+
+int fail(std::string_view command, const Error& error, int code) {
+    return fail(command, error.sys_errno == 0 ? error.context : describe(error), code);
+}
+
+} // namespace promtact::harness
