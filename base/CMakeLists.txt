@@ -12,10 +12,8 @@ promtact_library(base SOURCES os/atomic_file.cpp disk/block_device.cpp os/clock.
   os/list_directory.cpp os/log.cpp disk/loop_device.cpp disk/mount_table.cpp os/progress.cpp os/read_file.cpp
   disk/scratch_file.cpp os/sha256.cpp disk/storage_directory.cpp os/sys.cpp os/terminal.cpp
   os/log_queue.cpp os/unique_fd.cpp process/process.cpp markup/chart_axis.cpp markup/markup.cpp
-  process/clock_tracer.cpp process/kernel_timeouts.cpp process/unshifted_time.cpp core/base64.cpp
-  text/seconds_text.cpp text/user_text.cpp json/json_line.cpp
-  process/file_inputs.cpp process/input_tracer.cpp process/wall_deadlines.cpp os/saved_failure.cpp
-  os/private_files.cpp process/ignored_signals.cpp process/registers.cpp os/control_groups.cpp
+  core/base64.cpp text/seconds_text.cpp text/user_text.cpp json/json_line.cpp os/saved_failure.cpp
+  os/pass_descriptor.cpp os/private_files.cpp os/control_groups.cpp
   os/job_limits.cpp
   host/block_counters.cpp host/kernel_text.cpp host/procfs.cpp
   DEPENDS promtact::base_pure PRIVATE fmt::fmt OpenSSL::Crypto nlohmann_json::nlohmann_json)
@@ -23,6 +21,14 @@ if(TARGET promtact_base AND NOT PROMTACT_SANITIZE) # assembly is invisible to th
   promtact_use_if_present(base PkgConfig::ISAL PROMTACT_HAVE_ISAL)
 endif()
 promtact_build_info(os/build_info.cpp)
+
+# Seccomp filters and tracers. Only this library needs libseccomp.
+promtact_library(trace UNIT base/trace
+  SOURCES trace/seccomp_filter.cpp trace/system_calls.cpp trace/tracee.cpp process/clock_tracer.cpp
+          process/file_inputs.cpp process/ignored_signals.cpp process/input_tracer.cpp process/kernel_timeouts.cpp
+          process/registers.cpp process/unshifted_time.cpp process/wall_deadlines.cpp
+  DEPENDS promtact::base PRIVATE PkgConfig::SECCOMP)
+promtact_test(trace FILES trace/trace_test.cpp DEPENDS promtact::trace)
 
 # Tests that are programs or scripts.
 if(PROMTACT_TESTS)

@@ -11,6 +11,7 @@ set(PROMTACT_DEPENDENCIES
     "PkgConfig::BPF|pkg:libbpf>=1.1|libbpf-dev|libbpf"
     "PkgConfig::NL_ROUTE|pkg:libnl-route-3.0>=3.7|libnl-route-3-dev|libnl-route-3.0"
     "PkgConfig::FUSE|pkg:fuse3>=3.5|libfuse3-dev|fuse3"
+    "PkgConfig::SECCOMP|pkg:libseccomp>=2.5|libseccomp-dev|libseccomp"
     "PkgConfig::ARCHIVE|pkg:libarchive>=3.4|libarchive-dev|libarchive"
     "PkgConfig::DW|pkg:libdw>=0.176|libdw-dev|libdw"
     "PkgConfig::ISAL|pkg:libisal>=2.30|libisal-dev|libisal"

@@ -27,7 +27,6 @@
 #include <linux/futex.h>
 
 #include <promtact/base/clock_tracer.hpp>
-#include <promtact/base/seccomp_filter.hpp>
 #include <promtact/base/shared_tracer.hpp>
 
 #include "forked_tracer_internal.hpp"
@@ -383,35 +382,12 @@ class ClockTracer {
     std::map<pid_t, std::uint64_t> stops_{}; // by thread, since time last passed
 };
 
-void trace_wall_clock(SeccompFilter& filter) {
-    constexpr std::array<std::uint32_t, 4> wall_clocks{
-        CLOCK_REALTIME, CLOCK_REALTIME_COARSE, CLOCK_REALTIME_ALARM, CLOCK_TAI};
-    for (const std::uint32_t clock : wall_clocks) {
-        filter.trace(SYS_clock_gettime, {argument_is(0, clock)});
-        filter.trace(SYS_clock_nanosleep, {argument_is(0, clock), argument_has(1, TIMER_ABSTIME)});
-    }
-    filter.trace(SYS_clock_adjtime, {argument_is(0, CLOCK_REALTIME)});
-    filter.trace_with(SYS_futex, 3, {argument_has(1, FUTEX_CLOCK_REALTIME)});
-    // Its deadline is always on the wall clock.
-    filter.trace_with(SYS_futex, 3, {argument_is(1, FUTEX_LOCK_PI)});
-    filter.trace_with(SYS_futex, 3, {argument_is(1, FUTEX_LOCK_PI_PRIVATE)});
-    filter.trace_with(SYS_mq_timedsend, 4);
-    filter.trace_with(SYS_mq_timedreceive, 4);
-    filter.trace(SYS_timer_settime);
-    filter.trace(SYS_timerfd_settime);
-}
-
-void trace_all_clocks(SeccompFilter& filter) {
-    filter.trace(SYS_times);
-    filter.trace(SYS_getrusage);
-    filter.trace(SYS_sysinfo);
-    filter.trace(SYS_clock_adjtime);
-    filter.trace(SYS_clock_gettime);
-    // Larger ids name the clock of a device, or the CPU time of a given process.
-    filter.trace(
-        SYS_clock_nanosleep, {{.index = 0, .max = CLOCK_TAI}, argument_has(1, TIMER_ABSTIME)});
-    constexpr std::uint32_t absolute_waits = 8; // set in FUTEX_WAIT_BITSET, not in FUTEX_WAIT
-    filter.trace_with(SYS_futex, 3, {argument_has(1, absolute_waits)});
+trace::SeccompFilter time_of_day_rules() {
+    trace::SeccompFilter filter;
+    filter.trace(SYS_gettimeofday);
+    filter.trace(old_time);
+    filter.trace(SYS_adjtimex);
+    return filter;
 }
 
 volatile std::sig_atomic_t traced_program = 0; // set only in a tracer process
@@ -437,21 +413,46 @@ become_tracer(pid_t program, int attached, TracedClock& clock, TracerGuest* gues
 } // namespace
 
 int attach_clock_tracer(int pid) {
-    if (native_architecture == 0) return ENOSYS;
+    if (trace::native_architecture == 0) return ENOSYS;
     constexpr long options = PTRACE_O_TRACESECCOMP | PTRACE_O_TRACEEXEC | PTRACE_O_TRACEFORK |
                              PTRACE_O_TRACEVFORK | PTRACE_O_TRACECLONE | PTRACE_O_TRACESYSGOOD |
                              PTRACE_O_EXITKILL;
     return ::ptrace(PTRACE_SEIZE, pid, nullptr, options) == 0 ? 0 : errno;
 }
 
-int stop_at_clock_calls(Clocks clocks) {
-    if (native_architecture == 0) return ENOSYS;
-    SeccompFilter filter;
-    filter.trace(SYS_gettimeofday);
-    filter.trace(old_time);
-    filter.trace(SYS_adjtimex);
-    clocks == Clocks::all ? trace_all_clocks(filter) : trace_wall_clock(filter);
-    return filter.install();
+trace::SeccompProgram wall_clock_filter() {
+    using trace::argument_has;
+    using trace::argument_is;
+    using trace::argument_not_null;
+    trace::SeccompFilter filter = time_of_day_rules();
+    constexpr std::array<std::uint32_t, 4> wall_clocks{
+        CLOCK_REALTIME, CLOCK_REALTIME_COARSE, CLOCK_REALTIME_ALARM, CLOCK_TAI};
+    for (const std::uint32_t clock : wall_clocks) {
+        filter.trace(SYS_clock_gettime, {argument_is(0, clock)});
+        filter.trace(SYS_clock_nanosleep, {argument_is(0, clock), argument_has(1, TIMER_ABSTIME)});
+    }
+    filter.trace(SYS_clock_adjtime, {argument_is(0, CLOCK_REALTIME)});
+    filter.trace(SYS_futex, {argument_not_null(3), argument_has(1, FUTEX_CLOCK_REALTIME)});
+    // Its deadline is always on the wall clock.
+    filter.trace(SYS_futex, {argument_not_null(3), argument_is(1, FUTEX_LOCK_PI)});
+    filter.trace(SYS_futex, {argument_not_null(3), argument_is(1, FUTEX_LOCK_PI_PRIVATE)});
+    filter.trace(SYS_mq_timedsend, {argument_not_null(4)});
+    filter.trace(SYS_mq_timedreceive, {argument_not_null(4)});
+    filter.trace(SYS_timer_settime);
+    filter.trace(SYS_timerfd_settime);
+    return filter.compile();
+}
+
+trace::SeccompFilter all_clock_rules() {
+    trace::SeccompFilter filter = time_of_day_rules();
+    filter.trace(SYS_times);
+    filter.trace(SYS_getrusage);
+    filter.trace(SYS_sysinfo);
+    filter.trace(SYS_clock_adjtime);
+    filter.trace(SYS_clock_gettime);
+    trace_timeouts(filter);
+    trace_unshifted_time(filter);
+    return filter;
 }
 
 void serve_clock_calls(TracedClock& clock) {
@@ -468,7 +469,8 @@ void serve_traced_calls(
     ClockTracer(clock, followed_ns, shifts, guest).serve();
 }
 
-int fork_under_shared_tracer(TracedClock& clock, TracerGuest* guest) {
+int fork_under_shared_tracer(
+    TracedClock& clock, TracerGuest* guest, const trace::SeccompProgram& filter) {
     // The tracer is the parent, because Yama allows tracing only of descendants.
     std::array<int, 2> attached{};
     if (::pipe2(attached.data(), O_CLOEXEC) != 0) return errno;
@@ -483,9 +485,7 @@ int fork_under_shared_tracer(TracedClock& clock, TracerGuest* guest) {
     if (can_trap_counter() && ::prctl(PR_SET_TSC, long{PR_TSC_SIGSEGV}) != 0) return errno;
     // With slack, a loop that is behind its deadlines would sleep a little, and seem to be blocked.
     if (::prctl(PR_SET_TIMERSLACK, 1L) != 0) return errno;
-    error = stop_at_timeouts();
-    if (error == 0) error = stop_at_unshifted_time();
-    return error != 0 ? error : stop_at_clock_calls(Clocks::all);
+    return filter.install();
 }
 
 std::optional<std::uint64_t> pass_time(
@@ -507,8 +507,8 @@ std::optional<std::uint64_t> pass_time(
     return std::nullopt;
 }
 
-int fork_under_clock_tracer(TracedClock& clock) {
-    return fork_under_shared_tracer(clock, nullptr);
+int fork_under_clock_tracer(TracedClock& clock, const trace::SeccompProgram& filter) {
+    return fork_under_shared_tracer(clock, nullptr, filter);
 }
 
 } // namespace promtact::process

@@ -69,8 +69,7 @@ bool ignores(int thread, int signal) {
 
 // It asks no file system, since a FUSE server may be waiting for the tracer.
 mode_t file_type(int thread, std::uint64_t fd) {
-    const std::string path =
-        "/proc/" + std::to_string(thread) + "/fd/" + std::to_string(static_cast<int>(fd));
+    const std::string path = trace::descriptor_link(thread, static_cast<int>(fd));
     struct statx status {};
     ::statx(AT_FDCWD, path.c_str(), AT_STATX_DONT_SYNC, STATX_TYPE, &status);
     return status.stx_mode & mode_t{S_IFMT};

@@ -4,7 +4,6 @@
 // Fills a FileInputLog from the system calls that take a path.
 #include <algorithm>
 #include <cerrno>
-#include <filesystem>
 #include <set>
 #include <sstream>
 
@@ -19,10 +18,10 @@
 
 #include <promtact/base/file_inputs.hpp>
 #include <promtact/base/read_file.hpp>
-#include <promtact/base/seccomp_filter.hpp>
+#include <promtact/trace/system_calls.hpp>
 
 #include "forked_tracer_internal.hpp"
-#include "tracee_internal.hpp"
+#include "unshifted_time_internal.hpp"
 
 namespace promtact::process {
 
@@ -36,41 +35,19 @@ enum class InputUse : std::uint8_t {
     unlisted, // it reaches other processes, or changes what paths mean
 };
 
-struct InputCall {
-    std::uint32_t number = 0;
-    InputUse use = InputUse::look;
-    std::size_t path = 0; // which argument; if 1, argument 0 is its directory
-};
-
-constexpr auto input_calls = std::to_array<InputCall>({
-    {old_open, InputUse::open},
-    {SYS_openat, InputUse::open, 1},
-    {SYS_openat2, InputUse::open, 1},
-    {SYS_execve},
-    {old_stat},
-    {old_lstat},
-    {old_access},
-    {old_readlink},
-    {SYS_chdir},
-    {SYS_getxattr},
-    {SYS_lgetxattr},
-    {SYS_execveat, InputUse::look, 1},
-    {SYS_newfstatat, InputUse::look, 1},
-    {SYS_statx, InputUse::look, 1},
-    {SYS_faccessat, InputUse::look, 1},
-    {SYS_faccessat2, InputUse::look, 1},
-    {SYS_readlinkat, InputUse::look, 1},
-    {SYS_socket, InputUse::socket},
-    {SYS_connect, InputUse::connect},
-    {SYS_bind, InputUse::unlisted},
-    {SYS_shmat, InputUse::unlisted},
-    {SYS_chroot, InputUse::unlisted},
-    {SYS_pivot_root, InputUse::unlisted},
-    {SYS_mount, InputUse::unlisted},
-    {SYS_move_mount, InputUse::unlisted},
-    {SYS_setns, InputUse::unlisted},
-    {SYS_open_by_handle_at, InputUse::unlisted},
-});
+std::optional<InputUse> use_of(std::uint64_t number) {
+    constexpr auto unlisted = std::to_array<std::uint64_t>(
+        {SYS_bind, SYS_shmat, SYS_chroot, SYS_pivot_root, SYS_mount, SYS_move_mount, SYS_setns,
+         SYS_open_by_handle_at});
+    if (std::ranges::count(unlisted, number) > 0) return InputUse::unlisted;
+    if (number == SYS_socket) return InputUse::socket;
+    if (number == SYS_connect) return InputUse::connect;
+    const trace::SystemCall* const call = trace::find_system_call(number);
+    if (call == nullptr || call->file.path < 0) return std::nullopt;
+    if (opens_to_read(*call)) return InputUse::open;
+    if (call->kind == trace::CallKind::lookup) return InputUse::look;
+    return std::nullopt;
+}
 
 std::string proc_entry(pid_t thread, const std::string& name) {
     return "/proc/" + std::to_string(thread) + "/" + name;
@@ -101,37 +78,32 @@ class InputTracer final : public TracerGuest {
             event == PTRACE_EVENT_SECCOMP ? Registers::at_entry(thread) : std::nullopt;
         if (!entry) return false;
         const Registers& registers = *entry;
-        const auto call = std::ranges::find(input_calls, registers.number, &InputCall::number);
-        if (call == input_calls.end()) return false;
-        if (call->use == InputUse::unlisted) {
+        const std::optional<InputUse> use = use_of(registers.number);
+        if (!use) return false;
+        if (use == InputUse::unlisted) {
             log_.give_up();
-        } else if (call->use == InputUse::socket) {
+        } else if (use == InputUse::socket) {
             if (static_cast<int>(registers.arguments[0]) != AF_UNIX) log_.give_up();
-        } else if (call->use == InputUse::connect) {
+        } else if (use == InputUse::connect) {
             note_peer(thread, registers.arguments[1]);
         } else {
-            const int directory =
-                call->path == 0 ? AT_FDCWD : static_cast<int>(registers.arguments[0]);
-            note(thread, directory, path_at(thread, registers.arguments[call->path]), call->use);
+            const trace::FileArgument file = trace::find_system_call(registers.number)->file;
+            const auto argument = [&](int index) {
+                return registers.arguments[static_cast<std::size_t>(index)];
+            };
+            const int directory = file.fd < 0 ? AT_FDCWD : static_cast<int>(argument(file.fd));
+            note(thread, directory, path_at(thread, argument(file.path)), *use);
         }
-        if (call->use == InputUse::open) return false;
+        if (use == InputUse::open) return false;
         ::ptrace(PTRACE_CONT, thread, nullptr, nullptr);
         return true;
     }
 
   private:
     std::string path_at(pid_t thread, std::uint64_t address) {
-        std::string path;
-        if (address == 0) return path;
-        // Aligned pieces do not cross into a page that is not mapped.
-        for (std::array<char, 256> piece{}; path.size() < PATH_MAX;) {
-            const std::uint64_t next = address + path.size();
-            const std::size_t skipped = next % piece.size();
-            if (!read_from(thread, next - skipped, piece)) break;
-            const auto end = std::find(piece.begin() + skipped, piece.end(), '\0');
-            path.append(piece.begin() + skipped, end);
-            if (end != piece.end()) return path;
-        }
+        if (address == 0) return {};
+        const std::optional<std::string> path = trace::read_path(thread, address);
+        if (path && path->size() < PATH_MAX) return *path;
         log_.give_up();
         return {};
     }
@@ -160,14 +132,8 @@ class InputTracer final : public TracerGuest {
 
     void note(pid_t thread, int directory, std::string path, InputUse use) {
         if (path.empty()) return;
-        if (!path.starts_with('/')) {
-            const std::string link =
-                directory == AT_FDCWD ? "cwd" : "fd/" + std::to_string(directory);
-            std::error_code ignored;
-            const auto base = std::filesystem::read_symlink(proc_entry(thread, link), ignored);
-            if (!base.is_absolute()) return log_.give_up();
-            path = base / path;
-        }
+        path = trace::full_path(thread, directory, path);
+        if (!path.starts_with('/')) return log_.give_up();
         if (names_own_descriptor(path)) return;
         if (path.starts_with("/proc/") || path.starts_with("/sys/") ||
             path.starts_with("/dev/fd/")) {
@@ -188,13 +154,18 @@ class InputTracer final : public TracerGuest {
 
 } // namespace
 
-int fork_under_input_tracer(TracedClock& clock, FileInputLog& log) {
+trace::SeccompProgram input_filter() {
+    trace::SeccompFilter filter = all_clock_rules();
+    for (const trace::SystemCall& call : trace::system_calls())
+        if (use_of(call.number)) filter.trace(call.number);
+    filter.trace(SYS_move_mount); // the table lacks it
+    return filter.compile();
+}
+
+int fork_under_input_tracer(
+    TracedClock& clock, FileInputLog& log, const trace::SeccompProgram& filter) {
     InputTracer guest(log);
-    if (const int error = fork_under_shared_tracer(clock, &guest); error != 0) return error;
-    SeccompFilter filter;
-    for (const InputCall& call : input_calls)
-        filter.trace(call.number);
-    return filter.install();
+    return fork_under_shared_tracer(clock, &guest, filter);
 }
 
 } // namespace promtact::process

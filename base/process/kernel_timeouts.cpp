@@ -19,7 +19,6 @@
 #include <linux/futex.h>
 
 #include <promtact/base/procfs.hpp>
-#include <promtact/base/seccomp_filter.hpp>
 #include <promtact/base/unique_fd.hpp>
 
 #include "kernel_timeouts_internal.hpp"
@@ -146,19 +145,19 @@ bool sets_timer(const Registers& registers) {
     return std::ranges::find(timer_calls, registers.number) != timer_calls.end();
 }
 
-int stop_at_timeouts() {
-    SeccompFilter filter;
+void trace_timeouts(trace::SeccompFilter& filter) {
     filter.refuse(SYS_io_uring_setup, ENOSYS);
     for (const std::uint32_t number : timer_calls)
         filter.trace(number);
     for (const auto& [number, timeout] : wait_calls) {
         if (timeout.form == Form::milliseconds) {
-            filter.trace(number, {{.index = timeout.index, .min = 1, .max = INT32_MAX}});
+            // The timeout is positive.
+            filter.trace(
+                number, {{.index = timeout.index, .same = 1U << 31, .differs = INT32_MAX}});
         } else {
-            filter.trace_with(number, timeout.index);
+            filter.trace(number, {trace::argument_not_null(timeout.index)});
         }
     }
-    return filter.install();
 }
 
 bool KernelTimeouts::begin_wait(pid_t thread, Registers& registers, TimeoutArgument timeout) {

@@ -13,6 +13,8 @@
 
 #include <sys/ioctl.h>
 
+#include <promtact/trace/seccomp_filter.hpp>
+
 #include "tracee_internal.hpp"
 
 namespace promtact::process {
@@ -33,9 +35,8 @@ struct TimeoutArgument {
 std::optional<TimeoutArgument> timeout_argument(const Registers& registers);
 /// Whether the call arms or disarms a timer.
 bool sets_timer(const Registers& registers);
-/// Adds a seccomp filter that stops both kinds of call, and refuses io_uring, whose timeouts no
-/// tracer sees. Returns 0 or an errno.
-int stop_at_timeouts();
+/// Adds rules that stop both kinds of call, and refuse io_uring, whose timeouts no tracer sees.
+void trace_timeouts(trace::SeccompFilter& filter);
 
 class KernelTimeouts {
   public:

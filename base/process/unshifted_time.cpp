@@ -2,13 +2,11 @@
 // Copyright the Promtact authors
 #include <algorithm>
 #include <array>
-#include <string_view>
+#include <string>
 
 #include <sys/socket.h>
 #include <sys/syscall.h>
 #include <sys/time.h>
-
-#include <promtact/base/seccomp_filter.hpp>
 
 #include "unshifted_time_internal.hpp"
 
@@ -16,17 +14,7 @@ namespace promtact::process {
 namespace {
 
 bool names_clock_file(pid_t thread, std::uint64_t address) {
-    // Two pieces, because the path may end just before a page that is not mapped.
-    constexpr std::uint64_t page = 4096;
-    std::array<char, 64> text{};
-    const std::size_t wanted = text.size() - 1;
-    const std::size_t first = std::min<std::size_t>(wanted, page - address % page);
-    const iovec ours{text.data(), wanted};
-    const std::array<iovec, 2> theirs{
-        {{reinterpret_cast<void*>(address), first},
-         {reinterpret_cast<void*>(address + first), wanted - first}}};
-    ::process_vm_readv(thread, &ours, 1, theirs.data(), theirs.size(), 0);
-    const std::string_view path(text.data());
+    const std::string path = trace::read_path(thread, address).value_or("");
     return path == "uptime" || path.ends_with("proc/uptime") || path == "/proc/timer_list" ||
            path == "/proc/driver/rtc" || path.starts_with("/dev/rtc") ||
            path.starts_with("/sys/class/rtc/");
@@ -44,28 +32,24 @@ bool sets_socket_timeout(pid_t thread, const Registers& registers) {
 
 } // namespace
 
-int stop_at_unshifted_time() {
-    SeccompFilter filter;
-    filter.trace(old_open);
-    filter.trace(SYS_openat);
-    filter.trace(SYS_openat2);
+bool opens_to_read(const trace::SystemCall& call) {
+    return call.kind == trace::CallKind::open && (call.flags >= 0 || call.number == SYS_openat2);
+}
+
+void trace_unshifted_time(trace::SeccompFilter& filter) {
+    for (const trace::SystemCall& call : trace::system_calls())
+        if (opens_to_read(call)) filter.trace(call.number);
     filter.trace(SYS_setsockopt);
-    return filter.install();
 }
 
 std::optional<UnshiftedTime> unshifted_time_of(pid_t thread, const Registers& registers) {
     using enum UnshiftedTime;
-    switch (registers.number) {
-    case old_open:
-        return names_clock_file(thread, registers.arguments[0]) ? clock_file : none;
-    case SYS_openat:
-    case SYS_openat2:
-        return names_clock_file(thread, registers.arguments[1]) ? clock_file : none;
-    case SYS_setsockopt:
+    if (registers.number == SYS_setsockopt)
         return sets_socket_timeout(thread, registers) ? socket_timeout : none;
-    default:
-        return std::nullopt;
-    }
+    const trace::SystemCall* const call = trace::find_system_call(registers.number);
+    if (call == nullptr || !opens_to_read(*call)) return std::nullopt;
+    const std::uint64_t path = registers.arguments[static_cast<std::size_t>(call->file.path)];
+    return names_clock_file(thread, path) ? clock_file : none;
 }
 
 } // namespace promtact::process

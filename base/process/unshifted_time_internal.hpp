@@ -7,14 +7,17 @@
 #include <optional>
 
 #include <promtact/base/clock_tracer.hpp>
+#include <promtact/trace/system_calls.hpp>
 
 #include "tracee_internal.hpp"
 
 namespace promtact::process {
 
-/// Adds a seccomp filter that stops the calls that may use such a source. Returns 0 or an errno.
-int stop_at_unshifted_time();
-/// At the entry of a call. Empty unless that filter stops it.
+/// Whether it is open() or a relative other than creat(), which cannot read.
+bool opens_to_read(const trace::SystemCall& call);
+/// Adds rules that stop the calls that may use such a source.
+void trace_unshifted_time(trace::SeccompFilter& filter);
+/// At the entry of a call. Empty unless those rules stop it.
 std::optional<UnshiftedTime> unshifted_time_of(pid_t thread, const Registers& registers);
 
 } // namespace promtact::process

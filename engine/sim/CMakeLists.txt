@@ -82,7 +82,8 @@ promtact_library(sim_main UNIT engine/sim SOURCES
   program/escapes.cpp node/directory_tree.cpp
   final_reads.cpp mixed_faults.cpp commands/needed_faults.cpp node/reports.cpp node/server.cpp
   program/modules.cpp program/oversight_session.cpp
-  DEPENDS promtact::cli promtact::consistency promtact::engine promtact::lin promtact::scenario PRIVATE fmt::fmt)
+  DEPENDS promtact::cli promtact::consistency promtact::engine promtact::lin promtact::scenario promtact::trace
+  PRIVATE fmt::fmt)
 if(TARGET promtact_sim_main)
   target_include_directories(promtact_sim_main PRIVATE "${CMAKE_CURRENT_SOURCE_DIR}")
   # It defines functions of the C library.

@@ -5,8 +5,8 @@
 
 # Each static archive, with its Debian package. PROMTACT_ARCHIVE_<name> selects a modified one.
 set(archives archive:libarchive-dev bpf:libbpf-dev bz2:libbz2-dev crypto:libssl-dev elf:libelf-dev fuse3:libfuse3-dev
-             lzma:liblzma-dev nl-3:libnl-3-dev nl-route-3:libnl-route-3-dev ssl:libssl-dev uring:liburing-dev
-             z:zlib1g-dev zstd:libzstd-dev)
+             lzma:liblzma-dev nl-3:libnl-3-dev nl-route-3:libnl-route-3-dev seccomp:libseccomp-dev ssl:libssl-dev
+             uring:liburing-dev z:zlib1g-dev zstd:libzstd-dev)
 if(TARGET PkgConfig::DW)
   list(APPEND archives dw:libdw-dev)
 endif()

@@ -82,8 +82,8 @@ std::vector<Command> linkage_commands() {
 }
 
 std::string linkage_footer() {
-    return "This portable file contains glibc, elfutils, libfuse and libnl under the GNU LGPL, and "
-           "other\nlibraries: see `promtact licenses`.\n";
+    return "This portable file contains glibc, elfutils, libfuse, libnl and libseccomp under the "
+           "GNU LGPL,\nand other libraries: see `promtact licenses`.\n";
 }
 
 } // namespace promtact::harness

@@ -11,17 +11,14 @@
 #include <grp.h>
 #include <sched.h>
 #include <sys/mount.h>
-#include <sys/prctl.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
 #include <fmt/format.h>
-#include <linux/filter.h>
-#include <linux/seccomp.h>
 
 #include <promtact/base/process.hpp>
 #include <promtact/base/unique_fd.hpp>
 
+#include "confined.hpp"
 #include "test_paths.hpp"
 
 namespace promtact::harness::testing {
@@ -65,19 +62,6 @@ void cover_all(const Launch& launch) {
         cover(directory, false);
 }
 
-/// What a container runtime's default profile does to io_uring.
-void refuse_io_uring(int sys_errno) {
-    const auto answer = SECCOMP_RET_ERRNO | static_cast<std::uint32_t>(sys_errno);
-    std::array<sock_filter, 4> program{
-        sock_filter BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(seccomp_data, nr)),
-        sock_filter BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, SYS_io_uring_setup, 0, 1),
-        sock_filter BPF_STMT(BPF_RET | BPF_K, answer),
-        sock_filter BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW)};
-    const sock_fprog filter{static_cast<unsigned short>(program.size()), program.data()};
-    expect_zero(::prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0), "no_new_privs");
-    expect_zero(::prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &filter), "seccomp");
-}
-
 void become_nobody() {
     expect_zero(::setgroups(0, nullptr), "setgroups");
     expect_zero(::setresgid(nobody, nobody, nobody), "setresgid");
@@ -103,7 +87,10 @@ int confine(const Launch& launch) {
     }
     if (launch.standard_output == Stdout::closed) ::close(STDOUT_FILENO);
     if (launch.as_nobody) become_nobody();
-    if (launch.io_uring_errno) refuse_io_uring(*launch.io_uring_errno);
+    if (launch.io_uring_errno &&
+        !test_support::forbid_io_uring(static_cast<unsigned>(*launch.io_uring_errno))) {
+        return errno;
+    }
     return 0;
 }
 

@@ -18,8 +18,8 @@ machine=x86_64
 name=promtact-$("${program[@]}" version -short)-linux-$machine.sources
 read -r _ revision modified < <("${program[@]}" version | grep ^revision)
 [[ -z $modified ]] || die "$1 was not built from a clean commit, so its source is unknown"
-mapfile -t wanted < <("${program[@]}" licenses | grep -E '^(elfutils|fuse3|glibc|libnl3)=')
-((${#wanted[@]} == 4)) || die "$1 does not name the source packages of its 4 LGPL libraries"
+mapfile -t wanted < <("${program[@]}" licenses | grep -E '^(elfutils|fuse3|glibc|libnl3|libseccomp)=')
+((${#wanted[@]} == 5)) || die "$1 does not name the source packages of its 5 LGPL libraries"
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT

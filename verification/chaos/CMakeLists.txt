@@ -39,7 +39,7 @@ promtact_library(chaos UNIT verification/chaos
           live/forwarder.cpp live/loopback.cpp live/own_name.cpp live/prod.cpp user/invoker.cpp user/test_process.cpp
           hosted/kafka.cpp hosted/own_workload.cpp hosted/traffic.cpp
           hosted/line_stream.cpp hosted/maelstrom.cpp hosted/operator.cpp hosted/session.cpp plan/hosted_plan.cpp
-  DEPENDS promtact::base promtact::history promtact::netns promtact::sandbox promtact::workload
+  DEPENDS promtact::base promtact::history promtact::netns promtact::sandbox promtact::trace promtact::workload
   PRIVATE promtact::ebpf promtact::engine promtact::powercut promtact::raft_wire promtact::scenario
           promtact::posix fmt::fmt)
 # The link_delay gate uses this part, which needs only headers of promtact::scenario.

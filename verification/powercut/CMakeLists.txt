@@ -17,7 +17,7 @@ promtact_library(posix UNIT verification/powercut
           stacks/address_space.cpp stacks/python_lines.cpp stacks/python_stack.cpp stacks/stack.cpp
           stacks/stack_reader.cpp stacks/unwind.cpp
   DEPENDS promtact::base
-  PRIVATE PkgConfig::FUSE Threads::Threads fmt::fmt)
+  PRIVATE promtact::trace PkgConfig::FUSE Threads::Threads fmt::fmt)
 if(TARGET promtact_posix)
   promtact_use_if_present(posix PkgConfig::DW PROMTACT_HAVE_LIBDW)
   if(TARGET PkgConfig::DW)

@@ -118,12 +118,17 @@ Result<std::unique_ptr<Child>> Child::start(
         .argv = argv, .out = output.get(), .err = errors.get(), .keep = {lifeline}};
     Confinement& confinement = child->confinement_;
     if (confines) PROMTACT_TRY(confinement.prepare());
-    options.before_exec = [input, lifeline, clocks, &confinement, traced = child->traced_] {
+    trace::SeccompProgram filter;
+    if (clocks == ClockKind::shifted) filter = process::all_clock_rules().compile();
+    if (clocks == ClockKind::audited) filter = process::input_filter();
+    options.before_exec = [input, lifeline, clocks, &filter, &confinement,
+                           traced = child->traced_] {
         if (::dup2(input, STDIN_FILENO) < 0 || !kill_on_hangup(lifeline, ::getpid())) return errno;
         int error = 0;
-        if (clocks == ClockKind::shifted) error = process::fork_under_clock_tracer(traced->clock);
+        if (clocks == ClockKind::shifted)
+            error = process::fork_under_clock_tracer(traced->clock, filter);
         if (clocks == ClockKind::audited)
-            error = process::fork_under_input_tracer(traced->clock, traced->inputs);
+            error = process::fork_under_input_tracer(traced->clock, traced->inputs, filter);
         return error != 0 ? error : confinement.install();
     };
     // Otherwise each Python process iterates over a set of strings in its own order.

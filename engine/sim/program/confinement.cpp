@@ -2,36 +2,24 @@
 // Copyright the Promtact authors
 #include <array>
 #include <csignal>
-#include <cstring>
 #include <system_error>
 
 #include <fcntl.h>
 #include <sys/ioctl.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
+#include <sys/syscall.h>
+#include <unistd.h>
 
 #include <fmt/format.h>
 
+#include <promtact/base/pass_descriptor.hpp>
 #include <promtact/base/procfs.hpp>
 
 #include "confinement_internal.hpp"
 
 namespace promtact::sim::program {
 namespace {
-
-/// An errno, and with 0 a descriptor.
-struct ListenerMessage {
-    ListenerMessage() {
-        header.msg_iov = &part;
-        header.msg_iovlen = 1;
-        header.msg_control = control.data();
-        header.msg_controllen = control.size();
-    }
-    int error = EPIPE;
-    iovec part{&error, sizeof error};
-    alignas(cmsghdr) std::array<char, CMSG_SPACE(sizeof(int))> control{};
-    msghdr header{};
-};
 
 /// A process id from the thread's status, such as "Tgid"; 0 if the thread is gone.
 int related_process(int thread, std::string_view field) {
@@ -51,6 +39,7 @@ Result<void> Confinement::prepare() {
         return Error::from_errno(errno, "create a socket pair");
     sender_ = UniqueFd(ends[0]);
     receiver_ = UniqueFd(ends[1]);
+    filter_ = escape_filter();
     return {};
 }
 
@@ -61,39 +50,24 @@ int Confinement::install() const {
     constexpr unsigned long flags = SECCOMP_FILTER_FLAG_NEW_LISTENER |
                                     SECCOMP_FILTER_FLAG_SPEC_ALLOW |
                                     SECCOMP_FILTER_FLAG_TSYNC_ESRCH;
-    process::SeccompFilter filter(SECCOMP_RET_USER_NOTIF);
-    add_escape_rules(filter);
-    errno = ENOSYS;
-    const bool possible =
-        process::native_architecture != 0 && ::prctl(PR_SET_NO_NEW_PRIVS, 1L, 0L, 0L, 0L) == 0;
-    const int listener = possible ? filter.install_with(flags) : -1;
-    ListenerMessage message;
-    message.error = listener < 0 ? errno : 0;
-    cmsghdr* rights = CMSG_FIRSTHDR(&message.header);
-    rights->cmsg_len = CMSG_LEN(sizeof listener);
-    rights->cmsg_level = SOL_SOCKET;
-    rights->cmsg_type = SCM_RIGHTS;
-    std::memcpy(CMSG_DATA(rights), &listener, sizeof listener);
-    if (listener < 0) message.header.msg_controllen = 0;
-    return ::sendmsg(sender_.get(), &message.header, unfiltered_send_flag) < 0 ? errno : 0;
+    const bool possible = ::prctl(PR_SET_NO_NEW_PRIVS, 1L, 0L, 0L, 0L) == 0;
+    const int listener = possible ? filter_.install_with(flags) : -1;
+    const int error = listener < 0 ? errno : 0;
+    const ssize_t sent =
+        send_with_descriptor(sender_, &error, sizeof error, listener, unfiltered_send_flag);
+    return sent < 0 ? errno : 0;
 }
 
 void Confinement::take_over(int root) {
     root_ = root;
     sender_.reset();
-    ListenerMessage message;
-    const bool received =
-        ::recvmsg(receiver_.get(), &message.header, MSG_DONTWAIT | MSG_CMSG_CLOEXEC) > 0;
+    int error = EPIPE;
+    receive_with_descriptor(receiver_, &error, sizeof error, listener_, MSG_DONTWAIT);
     receiver_.reset();
-    if (const cmsghdr* rights = received ? CMSG_FIRSTHDR(&message.header) : nullptr) {
-        int listener = -1;
-        std::memcpy(&listener, CMSG_DATA(rights), sizeof listener);
-        listener_ = UniqueFd(listener);
-        return;
-    }
+    if (listener_) return;
     why_absent_ = fmt::format(
         "that needs a seccomp listener, from Linux 5.7 on x86-64 or arm64, and here it gave \"{}\"",
-        std::generic_category().message(message.error));
+        std::generic_category().message(error));
 }
 
 /// Only the wrappers around the runtime are free. A process that has lost its parent is not.

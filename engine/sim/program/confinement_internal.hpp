@@ -63,6 +63,7 @@ class Confinement {
     /// Returns 0 or an errno.
     int tie_group(int leader);
 
+    trace::SeccompProgram filter_{};
     UniqueFd sender_{}; // these two carry the listener out of the new process
     UniqueFd receiver_{};
     UniqueFd listener_{};

@@ -10,51 +10,55 @@
 #include <fcntl.h>
 #include <fnmatch.h>
 #include <sys/socket.h>
+#include <sys/syscall.h>
 #include <sys/uio.h>
 #include <sys/un.h>
+#include <unistd.h>
 
-#include <climits>
 #include <fmt/format.h>
+
+#include <promtact/base/assert.hpp>
+#include <promtact/trace/system_calls.hpp>
+#include <promtact/trace/tracee.hpp>
 
 #include "escapes_internal.hpp"
 
 namespace promtact::sim::program {
 namespace {
 
-constexpr int no_argument = -1;
-
-/// The numbers are those of its arguments. Without a path, the descriptor names the file.
-struct FileCall {
-    std::uint32_t number = 0;
-    std::string_view name{};
-    int descriptor = no_argument;
-    int path = no_argument;
-    int open_flags = no_argument;
-};
-
-constexpr auto file_calls = std::to_array<FileCall>({
-    {SYS_openat, "open", 0, 1, 2}, {SYS_mkdirat, "mkdir", 0, 1}, {SYS_mknodat, "mknod", 0, 1},
-        {SYS_unlinkat, "unlink", 0, 1}, {SYS_renameat, "rename", 2, 3},
-        {SYS_renameat2, "rename", 2, 3}, {SYS_linkat, "link", 2, 3},
-        {SYS_symlinkat, "symlink", 1, 2}, {SYS_truncate, "truncate", no_argument, 0},
-        {SYS_fchmod, "fchmod", 0}, {SYS_fchmodat, "chmod", 0, 1}, {SYS_fchown, "fchown", 0},
-        {SYS_fchownat, "chown", 0, 1}, {SYS_utimensat, "utimensat", 0, 1},
-        {SYS_setxattr, "setxattr", no_argument, 0}, {SYS_lsetxattr, "setxattr", no_argument, 0},
-        {SYS_fsetxattr, "setxattr", 0}, {SYS_removexattr, "removexattr", no_argument, 0},
-        {SYS_lremovexattr, "removexattr", no_argument, 0}, {SYS_fremovexattr, "removexattr", 0},
-        // Older headers lack these, which have one number on all architectures.
-        {452, "chmod", 0, 1}, {463, "setxattr", 0, 1}, {466, "removexattr", 0, 1},
-#if defined(__x86_64__)
-        {SYS_open, "open", no_argument, 0, 1}, {SYS_creat, "creat", no_argument, 0},
-        {SYS_mkdir, "mkdir", no_argument, 0}, {SYS_mknod, "mknod", no_argument, 0},
-        {SYS_unlink, "unlink", no_argument, 0}, {SYS_rmdir, "rmdir", no_argument, 0},
-        {SYS_rename, "rename", no_argument, 1}, {SYS_link, "link", no_argument, 1},
-        {SYS_symlink, "symlink", no_argument, 1}, {SYS_chmod, "chmod", no_argument, 0},
-        {SYS_chown, "chown", no_argument, 0}, {SYS_lchown, "chown", no_argument, 0},
-        {SYS_utime, "utime", no_argument, 0}, {SYS_utimes, "utimes", no_argument, 0},
-        {SYS_futimesat, "utimes", 0, 1},
-#endif
-});
+/// What an error calls a call that may change a file; empty for other calls.
+std::string_view change_name(const trace::SystemCall& call) {
+    using Kind = trace::CallKind;
+    const bool has_path = call.file.path >= 0;
+    switch (call.kind) {
+    case Kind::open:
+        return call.number == SYS_openat2 ? "" : call.flags >= 0 ? "open" : "creat";
+    case Kind::truncate: // ftruncate() needs a file that is open for writing
+        return has_path ? "truncate" : "";
+    case Kind::chmod:
+        return has_path ? "chmod" : "fchmod";
+    case Kind::chown:
+        return has_path ? "chown" : "fchown";
+    case Kind::set_time:
+        return call.file.fd >= 0 && call.flags < 0 ? "utimes" : call.name;
+    case Kind::set_xattr:
+        return "setxattr";
+    case Kind::remove_xattr:
+        return "removexattr";
+    case Kind::mkdir:
+    case Kind::mknod:
+    case Kind::symlink:
+    case Kind::link:
+    case Kind::unlink:
+    case Kind::rmdir:
+    case Kind::rename: { // without the ending of mkdirat() or renameat2()
+        const std::string_view name = call.name;
+        return name.substr(0, name.rfind("at"));
+    }
+    default:
+        return "";
+    }
+}
 
 /// A filter cannot see what these do. Libraries fall back to the others, as on an older kernel.
 constexpr std::array<std::uint32_t, 3> opaque_calls{
@@ -84,40 +88,25 @@ bool is_scratch(const std::string& path) {
            (path + "/").find(fmt::format("/tsx-{}/", ::geteuid())) != std::string::npos;
 }
 
-/// What cannot be read stays as it was.
-template <class T>
-bool read_memory(int thread, std::uint64_t address, T& value, std::size_t size = sizeof(T)) {
-    const iovec ours{&value, std::min(size, sizeof value)};
-    const iovec theirs{reinterpret_cast<void*>(address), ours.iov_len};
-    return ::process_vm_readv(thread, &ours, 1, &theirs, 1, 0) > 0;
+std::string path_of_call(int thread, const trace::FileArgument& file, const seccomp_data& data) {
+    const int fd = file.fd < 0 ? AT_FDCWD : static_cast<int>(data.args[file.fd]);
+    const auto given =
+        file.path < 0 ? std::nullopt : trace::read_path(thread, data.args[file.path]);
+    return std::filesystem::path(trace::full_path(thread, fd, given.value_or("")))
+        .lexically_normal();
 }
 
-std::string path_of_call(int thread, const FileCall& call, const seccomp_data& data) {
-    std::array<char, PATH_MAX + 1> text{};
-    // The read ends early at a page that is not mapped.
-    if (call.path != no_argument) read_memory(thread, data.args[call.path], text, PATH_MAX);
-    std::filesystem::path path = text.data();
-    if (path.is_absolute()) return path.lexically_normal();
-    const int descriptor =
-        call.descriptor == no_argument ? AT_FDCWD : static_cast<int>(data.args[call.descriptor]);
-    std::error_code ignored;
-    const std::filesystem::path base = std::filesystem::read_symlink(
-        descriptor == AT_FDCWD ? fmt::format("/proc/{}/cwd", thread)
-                               : fmt::format("/proc/{}/fd/{}", thread, descriptor),
-        ignored);
-    return path.empty() ? base : (base / path).lexically_normal();
-}
-
-CallKind classify_file_call(int thread, const FileCall& call, const seccomp_data& data) {
-    const std::string path = path_of_call(thread, call, data);
+CallKind classify_file_call(int thread, const trace::SystemCall& call, const seccomp_data& data) {
+    const std::string path = path_of_call(thread, trace::affected_file(call), data);
     if (path == "/proc/promtact-confine") return ConfinementRequest::confine;
     if (path == "/proc/promtact-release") return ConfinementRequest::release;
     if (path == "/proc/promtact-suspend") return ConfinementRequest::suspend;
-    const bool opens = call.open_flags != no_argument;
-    if (opens && (data.args[call.open_flags] & O_TMPFILE) == O_TMPFILE) return Harmless{};
+    const bool opens = call.kind == trace::CallKind::open && call.flags >= 0;
+    if (opens && (data.args[call.flags] & O_TMPFILE) == O_TMPFILE) return Harmless{};
     if ((opens && matches_any(path, open_to_all)) || is_scratch(path)) return Harmless{};
     return Escape{
-        fmt::format("{}()", call.name), fmt::format("of {}{}", path, opens ? " for writing" : "")};
+        fmt::format("{}()", change_name(call)),
+        fmt::format("of {}{}", path, opens ? " for writing" : "")};
 }
 
 /// name: of the call that binds, connects or sends to the socket address at `pointer`
@@ -128,7 +117,8 @@ CallKind classify_address(int thread, std::string name, std::uint64_t pointer, s
         sockaddr_in v4;
         sockaddr_in6 v6;
     } address{};
-    if (!read_memory(thread, pointer, address, std::min<std::size_t>(size, sizeof(sockaddr_un))))
+    const std::size_t wanted = std::min<std::size_t>(size, sizeof(sockaddr_un));
+    if (trace::read_memory(thread, pointer, &address, wanted) == 0)
         return Escape{std::move(name), "to an address that cannot be read"};
     const int family = address.any.ss_family;
     if (family == AF_UNIX) {
@@ -155,7 +145,7 @@ CallKind classify_address(int thread, std::string name, std::uint64_t pointer, s
 CallKind classify_messages(int thread, std::uint64_t first, std::uint32_t count) {
     for (std::uint32_t i = 0; i < std::min<std::uint32_t>(count, UIO_MAXIOV); ++i) {
         msghdr message{};
-        if (!read_memory(thread, first + i * sizeof(mmsghdr), message)) return Probe{EFAULT};
+        if (!trace::read_from(thread, first + i * sizeof(mmsghdr), message)) return Probe{EFAULT};
         if (message.msg_name == nullptr || message.msg_namelen == 0) continue;
         return classify_address(
             thread, "sendmsg()", reinterpret_cast<std::uint64_t>(message.msg_name),
@@ -175,21 +165,22 @@ CallKind classify_socket(int family, int type) {
 /// Node.js opens it when a debugger attaches to the running process.
 bool is_inspector(int thread, std::uint64_t pointer) {
     sockaddr_in address{};
-    return read_memory(thread, pointer, address) && address.sin_family == AF_INET &&
+    return trace::read_from(thread, pointer, address) && address.sin_family == AF_INET &&
            ntohl(address.sin_addr.s_addr) == INADDR_LOOPBACK &&
            ntohs(address.sin_port) == node_inspector_port;
 }
 
 } // namespace
 
-void add_escape_rules(process::SeccompFilter& filter) {
+trace::SeccompProgram escape_filter() {
     constexpr std::uint32_t writes = O_ACCMODE | O_CREAT | O_TRUNC;
-    for (const FileCall& call : file_calls) {
-        if (call.open_flags == no_argument) {
+    trace::SeccompFilter filter(SECCOMP_RET_USER_NOTIF);
+    for (const trace::SystemCall& call : trace::system_calls()) {
+        if (call.kind == trace::CallKind::open && call.flags >= 0) {
+            const auto flags = static_cast<std::size_t>(call.flags);
+            filter.trace(call.number, {trace::argument_has_any(flags, writes)});
+        } else if (!change_name(call).empty()) {
             filter.trace(call.number);
-        } else {
-            const auto index = static_cast<std::size_t>(call.open_flags);
-            filter.trace(call.number, {{.index = index, .min = 1, .mask = writes}});
         }
     }
     for (const std::uint32_t call : opaque_calls)
@@ -199,9 +190,10 @@ void add_escape_rules(process::SeccompFilter& filter) {
     filter.trace(SYS_socket);
     filter.trace(SYS_bind);
     filter.trace(SYS_connect);
-    filter.trace_with(SYS_sendto, 4);
-    filter.trace(SYS_sendmsg, {{.index = 2, .max = 0, .mask = unfiltered_send_flag}});
+    filter.trace(SYS_sendto, {trace::argument_not_null(4)});
+    filter.trace(SYS_sendmsg, {{.index = 2, .same = unfiltered_send_flag}});
     filter.trace(SYS_sendmmsg);
+    return filter.compile();
 }
 
 CallKind classify_call(int thread, const seccomp_data& call) {
@@ -209,8 +201,9 @@ CallKind classify_call(int thread, const seccomp_data& call) {
     const auto low = [&call](std::size_t index) {
         return static_cast<std::uint32_t>(call.args[index]);
     };
-    const auto* const file_call = std::ranges::find(file_calls, number, &FileCall::number);
-    if (file_call != file_calls.end()) return classify_file_call(thread, *file_call, call);
+    const trace::SystemCall* const known = trace::find_system_call(number);
+    if (known != nullptr && !change_name(*known).empty())
+        return classify_file_call(thread, *known, call);
     switch (number) {
     case SYS_setsid:
     case SYS_setpgid:

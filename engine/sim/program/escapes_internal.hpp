@@ -10,15 +10,15 @@
 
 #include <sys/socket.h>
 
-#include <promtact/base/seccomp_filter.hpp>
+#include <promtact/trace/seccomp_filter.hpp>
 
 namespace promtact::sim::program {
 
 /// Calls of sendmsg() with this flag, which means nothing to a sender, pass the filter.
 inline constexpr int unfiltered_send_flag = MSG_CMSG_CLOEXEC;
 
-/// Adds a rule for each of those calls. Async-signal-safe.
-void add_escape_rules(process::SeccompFilter& filter);
+/// The filter that passes each of those calls to a listener.
+trace::SeccompProgram escape_filter();
 
 /// The call has no effect outside the simulation, or only on a cache.
 struct Harmless {};

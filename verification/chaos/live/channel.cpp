@@ -16,6 +16,7 @@
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/kernel_text.hpp>
 #include <promtact/base/numbers.hpp>
+#include <promtact/base/pass_descriptor.hpp>
 #include <promtact/base/text.hpp>
 
 #include "channel_internal.hpp"
@@ -53,21 +54,6 @@ bool owns_this_run(std::optional<uid_t> user) {
     return user == ::geteuid() || (user && invoker != nullptr && std::to_string(*user) == invoker);
 }
 
-// A message with room for one descriptor.
-struct Envelope {
-    explicit Envelope(std::string& text) : data{text.data(), text.size()} {
-        header.msg_iov = &data;
-        header.msg_iovlen = 1;
-        header.msg_control = control.data();
-        header.msg_controllen = control.size();
-    }
-    Envelope(const Envelope&) = delete;
-
-    iovec data;
-    alignas(cmsghdr) std::array<char, CMSG_SPACE(sizeof(int))> control{};
-    msghdr header{};
-};
-
 void send_answer(const UniqueFd& caller, const Result<Answer>& answer) {
     std::string text(1, '\0');
     if (answer) {
@@ -77,17 +63,8 @@ void send_answer(const UniqueFd& caller, const Result<Answer>& answer) {
         text[0] = static_cast<char>(1 + static_cast<int>(error.code));
         text += error.sys_errno == 0 ? error.context : describe(error);
     }
-    Envelope envelope(text);
-    if (answer && answer->fd >= 0) {
-        cmsghdr* rights = CMSG_FIRSTHDR(&envelope.header);
-        rights->cmsg_level = SOL_SOCKET;
-        rights->cmsg_type = SCM_RIGHTS;
-        rights->cmsg_len = CMSG_LEN(sizeof(int));
-        std::memcpy(CMSG_DATA(rights), &answer->fd, sizeof(int));
-    } else {
-        envelope.header.msg_controllen = 0;
-    }
-    ::sendmsg(caller.get(), &envelope.header, MSG_NOSIGNAL); // the caller may have gone
+    // The caller may have gone.
+    send_with_descriptor(caller, text.data(), text.size(), answer ? answer->fd : -1, MSG_NOSIGNAL);
 }
 
 // Returns false if the request has not arrived yet.
@@ -122,20 +99,14 @@ Error no_such_run(std::uint64_t run) {
 
 Result<std::string> receive_answer(const UniqueFd& socket, UniqueFd& passed) {
     std::string text(answer_bytes_max, '\0');
-    Envelope envelope(text);
     ssize_t got = 0;
     // A refusal leaves the request unread, which the kernel reports once, before the answer.
     do {
-        got = ::recvmsg(socket.get(), &envelope.header, MSG_CMSG_CLOEXEC);
+        got = receive_with_descriptor(socket, text.data(), text.size(), passed, 0);
     } while (got < 0 && (errno == ECONNRESET || errno == EINTR));
     if (got < 0)
         return Error{Errc::timeout, 0, "the run did not answer, and may still make the change"};
     if (got == 0) return Error{Errc::not_found, 0, "the run takes no more changes"};
-    if (const cmsghdr* rights = CMSG_FIRSTHDR(&envelope.header)) {
-        int fd = -1;
-        std::memcpy(&fd, CMSG_DATA(rights), sizeof fd);
-        passed = UniqueFd(fd);
-    }
     std::string rest = text.substr(1, static_cast<std::size_t>(got) - 1);
     if (text[0] == 0) return rest;
     return Error{std::min(static_cast<Errc>(text[0] - 1), Errc::system), 0, rest};

@@ -5,12 +5,14 @@
 
 #include <fcntl.h>
 #include <sys/stat.h>
-#include <sys/uio.h>
+#include <sys/syscall.h>
+#include <unistd.h>
 
 #include <climits>
 
-#include <promtact/base/seccomp_filter.hpp>
 #include <promtact/sandbox/layer.hpp>
+#include <promtact/trace/system_calls.hpp>
+#include <promtact/trace/tracee.hpp>
 
 #include "file_call_internal.hpp"
 
@@ -18,50 +20,32 @@ namespace promtact::chaos {
 namespace file_call {
 namespace {
 
-constexpr std::size_t absent = SIZE_MAX;
+using trace::CallKind;
 
-// The arguments that name a file: a descriptor, a path, or a path relative to a descriptor.
-struct Name {
-    std::size_t fd = absent;
-    std::size_t path = absent;
-};
-
-enum class Opens : std::uint8_t { no, with_flags, with_how, always_anew };
-
-struct Signature {
-    std::uint32_t number = 0;
-    EventKind kind = EventKind::write;
-    Name name{};
-    Name from{};
-    Opens opens = Opens::no; // the flags follow the path
-};
-
-constexpr auto signatures = std::to_array<Signature>({
-    {SYS_fsync, EventKind::fsync, {0}}, {SYS_fdatasync, EventKind::fsync, {0}},
-        {SYS_write, EventKind::write, {0}}, {SYS_writev, EventKind::write, {0}},
-        {SYS_pwrite64, EventKind::write, {0}}, {SYS_pwritev, EventKind::write, {0}},
-        {SYS_pwritev2, EventKind::write, {0}}, {SYS_sendfile, EventKind::write, {0}},
-        {SYS_splice, EventKind::write, {2}}, {SYS_copy_file_range, EventKind::write, {2}},
-        {SYS_fallocate, EventKind::write, {0}}, {SYS_ftruncate, EventKind::write, {0}},
-        {SYS_truncate, EventKind::write, {absent, 0}},
-        {SYS_openat, EventKind::create, {0, 1}, {}, Opens::with_flags},
-        {SYS_openat2, EventKind::create, {0, 1}, {}, Opens::with_how},
-        {SYS_mkdirat, EventKind::create, {0, 1}}, {SYS_mknodat, EventKind::create, {0, 1}},
-        {SYS_linkat, EventKind::create, {2, 3}}, {SYS_symlinkat, EventKind::create, {1, 2}},
-        {SYS_renameat2, EventKind::rename, {2, 3}, {0, 1}},
-        {SYS_unlinkat, EventKind::unlink, {0, 1}},
-#if defined(SYS_renameat)
-        {SYS_renameat, EventKind::rename, {2, 3}, {0, 1}},
-#endif
-#if defined(SYS_open) // arm64 has only the calls above
-        {SYS_open, EventKind::create, {absent, 0}, {}, Opens::with_flags},
-        {SYS_creat, EventKind::create, {absent, 0}, {}, Opens::always_anew},
-        {SYS_mkdir, EventKind::create, {absent, 0}}, {SYS_mknod, EventKind::create, {absent, 0}},
-        {SYS_link, EventKind::create, {absent, 1}}, {SYS_symlink, EventKind::create, {absent, 1}},
-        {SYS_rename, EventKind::rename, {absent, 1}, {absent, 0}},
-        {SYS_unlink, EventKind::unlink, {absent, 0}}, {SYS_rmdir, EventKind::unlink, {absent, 0}},
-#endif
-});
+std::optional<EventKind> event_kind_of(const trace::SystemCall& call) {
+    switch (call.kind) {
+    case CallKind::fsync:
+        return EventKind::fsync;
+    case CallKind::write:
+    case CallKind::copy:
+    case CallKind::fallocate:
+    case CallKind::truncate:
+        return EventKind::write;
+    case CallKind::open:
+    case CallKind::mkdir:
+    case CallKind::mknod:
+    case CallKind::link:
+    case CallKind::symlink:
+        return EventKind::create;
+    case CallKind::rename:
+        return EventKind::rename;
+    case CallKind::unlink:
+    case CallKind::rmdir:
+        return EventKind::unlink;
+    default:
+        return std::nullopt;
+    }
+}
 
 // Finds files as the calling thread does. It opens none, because a descriptor that another thread's
 // fork() inherits would keep the disk busy in a power cut. An empty path stands for no file.
@@ -70,14 +54,13 @@ class Caller {
     explicit Caller(const FileCall& call)
         : call_(call), proc_("/proc/" + std::to_string(call.thread)) {}
 
-    [[nodiscard]] std::string path_of(Name name, bool follow) const {
-        const int fd = name.fd == absent ? AT_FDCWD : static_cast<int>(call_.arguments[name.fd]);
-        if (name.path == absent) return descriptor(fd);
-        std::array<char, PATH_MAX + 1> given{};
-        read(name.path, given.data(), PATH_MAX);
-        if (given[0] == '/') return resolve("", given.data(), follow);
-        const std::string base = given[0] == 0 ? "" : descriptor(fd);
-        return base.empty() ? base : resolve(base == "/" ? "" : base, given.data(), follow);
+    [[nodiscard]] std::string path_of(trace::FileArgument name, bool follow) const {
+        const int fd = name.fd < 0 ? AT_FDCWD : static_cast<int>(argument(name.fd));
+        if (name.path < 0) return descriptor(fd);
+        const std::string given = trace::read_path(call_.thread, argument(name.path)).value_or("");
+        if (given.starts_with('/')) return resolve("", given, follow);
+        const std::string base = given.empty() ? "" : descriptor(fd);
+        return base.empty() ? base : resolve(base == "/" ? "" : base, given, follow);
     }
 
     [[nodiscard]] bool exists(const std::string& path) const {
@@ -85,21 +68,11 @@ class Caller {
         return !path.empty() && ::lstat((proc_ + "/root" + path).c_str(), &status) == 0;
     }
 
-    [[nodiscard]] std::uint64_t open_flags(const Signature& signature) const {
-        std::uint64_t flags = O_CREAT | O_TRUNC;
-        if (signature.opens == Opens::with_flags) flags = call_.arguments[signature.name.path + 1];
-        if (signature.opens == Opens::with_how) read(signature.name.path + 1, &flags, sizeof flags);
-        return flags;
+    [[nodiscard]] std::uint64_t argument(int index) const {
+        return call_.arguments[static_cast<std::size_t>(index)];
     }
 
   private:
-    // It stops at the first page that is not mapped.
-    void read(std::size_t argument, void* into, std::size_t size) const {
-        const iovec ours{into, size};
-        const iovec theirs{reinterpret_cast<void*>(call_.arguments[argument]), size};
-        ::process_vm_readv(call_.thread, &ours, 1, &theirs, 1, 0);
-    }
-
     [[nodiscard]] std::string link(const std::string& below) const {
         std::array<char, PATH_MAX> target{};
         const ssize_t size = ::readlink((proc_ + below).c_str(), target.data(), target.size());
@@ -108,7 +81,7 @@ class Caller {
 
     [[nodiscard]] std::string descriptor(int fd) const {
         constexpr std::string_view removed = " (deleted)";
-        std::string path = link(fd == AT_FDCWD ? "/cwd" : "/fd/" + std::to_string(fd));
+        std::string path = trace::full_path(call_.thread, fd, "");
         if (!path.starts_with('/')) return {}; // a socket or a pipe
         if (path.ends_with(removed)) path.resize(path.size() - removed.size());
         const std::string root = link("/root");
@@ -152,50 +125,51 @@ std::string subject_of(const std::string& path, const NodePlaces& places) {
 } // namespace
 } // namespace file_call
 
-int stop_at_file_calls(CallTraps::Stops stops) {
+trace::SeccompProgram file_call_filter(CallTraps::Stops stops) {
     using Stops = CallTraps::Stops;
-    process::SeccompFilter filter(SECCOMP_RET_TRACE | file_call_mark);
-    for (const file_call::Signature& call : file_call::signatures) {
-        if (call.kind == EventKind::write && stops != Stops::all) continue;
-        if (call.kind != EventKind::fsync && stops == Stops::syncs) continue;
-        if (call.opens == file_call::Opens::with_flags) {
-            filter.trace(
-                call.number, {{.index = call.name.path + 1, .min = 1, .mask = O_CREAT | O_TRUNC}});
+    trace::SeccompFilter filter(SECCOMP_RET_TRACE | file_call_mark);
+    for (const trace::SystemCall& call : trace::system_calls()) {
+        const std::optional<EventKind> kind = file_call::event_kind_of(call);
+        if (!kind || (kind == EventKind::write && stops != Stops::all)) continue;
+        if (kind != EventKind::fsync && stops == Stops::syncs) continue;
+        if (call.kind == trace::CallKind::open && call.flags >= 0) {
+            const auto flags = static_cast<std::size_t>(call.flags);
+            filter.trace(call.number, {trace::argument_has_any(flags, O_CREAT | O_TRUNC)});
         } else {
             filter.trace(call.number);
         }
     }
     filter.trace(SYS_ptrace);
-    return filter.install_with(SECCOMP_FILTER_FLAG_SPEC_ALLOW) == 0 ? 0 : errno;
+    return filter.compile();
 }
 
 std::optional<Event>
 event_of(const FileCall& call, const NodePlaces& places, const CallTraps& traps) {
-    using file_call::signatures;
-    const auto* const known =
-        std::ranges::find(signatures, call.number, &file_call::Signature::number);
-    if (known == signatures.end()) return std::nullopt;
-    const bool opens = known->opens != file_call::Opens::no;
-    if (!traps.cares(places.node, known->kind) &&
-        !(opens && traps.cares(places.node, EventKind::write)))
+    const trace::SystemCall* const known = trace::find_system_call(call.number);
+    const auto kind = known != nullptr ? file_call::event_kind_of(*known) : std::nullopt;
+    if (!kind) return std::nullopt;
+    const bool opens = known->kind == trace::CallKind::open;
+    if (!traps.cares(places.node, *kind) && !(opens && traps.cares(places.node, EventKind::write)))
         return std::nullopt;
     const file_call::Caller caller(call);
-    const std::string path = caller.path_of(known->name, opens || known->kind == EventKind::write);
-    Event event{known->kind, places.node, file_call::subject_of(path, places)};
+    const std::string path =
+        caller.path_of(trace::affected_file(*known), opens || kind == EventKind::write);
+    Event event{*kind, places.node, file_call::subject_of(path, places)};
     if (event.subject.empty()) return std::nullopt;
     bool changes = true;
     if (opens) {
-        const std::uint64_t flags = caller.open_flags(*known);
+        const std::uint64_t flags =
+            trace::open_flags(call.thread, *known, caller.argument(known->file.path + 1));
         const bool old = caller.exists(path);
         if (old) event.kind = EventKind::write;
         changes = old ? (flags & (O_TRUNC | O_EXCL)) == O_TRUNC : (flags & O_CREAT) != 0;
     } else if (event.kind == EventKind::rename) {
-        const std::string from = caller.path_of(known->from, false);
+        const std::string from = caller.path_of(known->file, false);
         const bool keeps =
             call.number == SYS_renameat2 && (call.arguments[4] & RENAME_NOREPLACE) != 0;
         event.from = file_call::subject_of(from, places);
         changes = caller.exists(from) && !(keeps && caller.exists(path));
-    } else if (known->name.path != file_call::absent) {
+    } else if (known->file.path >= 0) {
         changes = caller.exists(path) != (event.kind == EventKind::create);
     }
     if (!changes) return std::nullopt;

@@ -6,6 +6,8 @@
 
 #include <array>
 
+#include <promtact/trace/seccomp_filter.hpp>
+
 #include "faults/call_traps_internal.hpp"
 
 namespace promtact::chaos {
@@ -13,8 +15,8 @@ namespace promtact::chaos {
 /// In the result of the filter, to tell its stops from those for the clock.
 inline constexpr std::uint32_t file_call_mark = 0x6663;
 
-/// For a traced process to call. Returns 0 or an errno. Async-signal-safe.
-int stop_at_file_calls(CallTraps::Stops stops);
+/// The filter that stops a node's processes at these calls.
+trace::SeccompProgram file_call_filter(CallTraps::Stops stops);
 
 /// A node's directories as its processes see them, without symbolic links.
 struct NodePlaces {

@@ -51,12 +51,11 @@ int attach_to_requester(int channel, int error) {
 }
 
 // Async-signal-safe. Returns 0 or an errno.
-int request_tracing(int channel, bool shifts, CallTraps::Stops stops) {
+int request_tracing(int channel) {
     int error = EPIPE;
     if (::send(channel, "", 1, MSG_NOSIGNAL) != 1 || ::recv(channel, &error, sizeof error, 0) < 0)
         return errno;
-    if (error == 0 && shifts) error = process::stop_at_clock_calls(process::Clocks::wall);
-    return error == 0 && stops != CallTraps::Stops::none ? stop_at_file_calls(stops) : error;
+    return error;
 }
 
 } // namespace
@@ -67,8 +66,10 @@ Tracers::~Tracers() {
 }
 
 Result<void> Tracers::check_host(const netns::Namespace& where, const std::string& users) {
-    const Result<Sandbox> started = start(
-        where, {.argv = {"/bin/true"}}, [] { return stop_at_file_calls(CallTraps::Stops::syncs); });
+    const trace::SeccompProgram filter = file_call_filter(CallTraps::Stops::syncs);
+    const Result<Sandbox> started = start(where, {.argv = {"/bin/true"}}, [&] {
+        return filter.install(SECCOMP_FILTER_FLAG_SPEC_ALLOW);
+    });
     if (started) return {};
     const int error = started.error().sys_errno;
     return Error{
@@ -122,9 +123,14 @@ Result<Sandbox> Tracers::start(
         ::shutdown(channel.get(), SHUT_RDWR);
         tracer.done = true;
     });
+    const bool stops_files = stops != CallTraps::Stops::none;
+    const auto clock_filter = shifts_ ? process::wall_clock_filter() : trace::SeccompProgram{};
+    const auto file_filter = stops_files ? file_call_filter(stops) : trace::SeccompProgram{};
     // Before `inside`, which may give up the right to install a filter.
     Result<Sandbox> started = Sandbox::start(where, std::move(options), -1, [&] {
-        const int error = request_tracing(theirs.get(), shifts_, stops);
+        int error = request_tracing(theirs.get());
+        if (error == 0 && shifts_) error = clock_filter.install();
+        if (error == 0 && stops_files) error = file_filter.install(SECCOMP_FILTER_FLAG_SPEC_ALLOW);
         return error != 0 ? error : inside();
     });
     ::shutdown(theirs.get(), SHUT_RDWR); // ends a tracer that was never asked

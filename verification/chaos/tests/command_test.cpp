@@ -4,9 +4,9 @@
 // `promtact chaos` as a user runs it.
 #include <csignal>
 
-#include <promtact/base/seccomp_filter.hpp>
 #include <promtact/chaos/network.hpp>
 #include <promtact/powercut/volume.hpp>
+#include <promtact/trace/seccomp_filter.hpp>
 
 #include "command_fixture_internal.hpp"
 
@@ -25,11 +25,9 @@ TEST_F(ChaosCommand, AFaultThatNeverFiresMakesTheRunVacuous) {
 TEST_F(ChaosCommand, OnlyFaultsOnPacketsNeedBpf) {
     const auto without_bpf = [this](const std::string& fault) {
         process::Options options = command(scenario(fault));
-        options.before_exec = [] {
-            process::SeccompFilter filter;
-            filter.refuse(SYS_bpf, ENOSYS);
-            return filter.install();
-        };
+        trace::SeccompFilter filter;
+        filter.refuse(SYS_bpf, ENOSYS);
+        options.before_exec = [program = filter.compile()] { return program.install(); };
         return *process::run(options, {.timeout = 120s});
     };
     const process::Output restart = without_bpf(R"({"type": "restart", "nodes": 2})");

@@ -15,7 +15,6 @@
 #include <sys/ptrace.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
-#include <sys/uio.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -27,7 +26,8 @@
 #include <promtact/base/numbers.hpp>
 #include <promtact/base/procfs.hpp>
 #include <promtact/base/registers.hpp>
-#include <promtact/base/seccomp_filter.hpp>
+#include <promtact/trace/seccomp_filter.hpp>
+#include <promtact/trace/tracee.hpp>
 
 #include "../recorder/held_calls_internal.hpp"
 #include "../recorder/threads_internal.hpp"
@@ -46,10 +46,10 @@ bool handler_interrupts(const seccomp_notif& call) {
                                                   SIGTRAP, SIGSYS, SIGABRT};
     if (std::ranges::count(faults, call.data.args[0]) > 0) return false;
     std::array<Word, 2> action{};
-    const iovec ours{action.data(), sizeof action};
-    const iovec theirs{reinterpret_cast<void*>(call.data.args[1]), sizeof action};
-    if (::process_vm_readv(static_cast<pid_t>(call.pid), &ours, 1, &theirs, 1, 0) < 0)
-        return errno != EFAULT && errno != ESRCH;
+    bool hidden = false;
+    const auto caller = static_cast<int>(call.pid);
+    if (trace::read_memory(caller, call.data.args[1], &action, sizeof action, &hidden) == 0)
+        return hidden;
     return action[0] > 1 && (action[1] & SA_RESTART) == 0; // 0 is SIG_DFL, and 1 is SIG_IGN
 }
 
@@ -77,7 +77,7 @@ void restart_watched_call(int thread) {
     seccomp_notif call{};
     call.pid = static_cast<std::uint32_t>(thread);
     call.data.nr = static_cast<int>(now->number);
-    call.data.arch = now->is_64_bit() ? process::native_architecture : process::compat_architecture;
+    call.data.arch = now->is_64_bit() ? trace::native_architecture : trace::compat_architecture;
     std::ranges::copy(now->arguments, call.data.args);
     const auto what = watched_as(call.data);
     if (!what || (what == Watched::read && may_block(call))) return;

@@ -21,6 +21,7 @@
 
 #include <promtact/base/read_file.hpp>
 #include <promtact/posix/model.hpp>
+#include <promtact/trace/tracee.hpp>
 
 #include "../recorder/held_calls_internal.hpp"
 #include "../recorder/watched_calls_internal.hpp"
@@ -63,7 +64,7 @@ SyncCalls::create(UniqueFd root, Recorder& recorder, StoreBarrier& barrier, OnSe
 }
 
 int SyncCalls::watch_syncs() const noexcept {
-    return send_listener(theirs_, watch_calls(options_));
+    return send_listener(theirs_, install_listener(filter_));
 }
 
 std::unique_ptr<StoreStepper> SyncCalls::make_stepper() {
@@ -99,8 +100,8 @@ void SyncCalls::sync_everything() {
 
 // The file of a descriptor among the call's arguments, or 0 if it is on another file system.
 Inode SyncCalls::inode_of(const seccomp_notif& call, std::size_t argument) const {
-    const std::string path =
-        fmt::format("/proc/{}/fd/{}", call.pid, static_cast<int>(call.data.args[argument]));
+    const std::string path = trace::descriptor_link(
+        static_cast<int>(call.pid), static_cast<int>(call.data.args[argument]));
     struct stat status {};
     const bool ours = ::stat(path.c_str(), &status) == 0 && status.st_dev == device_;
     return ours ? static_cast<Inode>(status.st_ino) : 0;

@@ -17,6 +17,7 @@
 #include <promtact/base/unique_fd.hpp>
 
 #include "../recorder/recorder_internal.hpp"
+#include "../recorder/watched_calls_internal.hpp"
 #include "signal_guard_internal.hpp"
 #include "store_barrier_internal.hpp"
 
@@ -31,7 +32,10 @@ class SyncCalls {
     static Result<SyncCalls>
     create(UniqueFd root, Recorder& recorder, StoreBarrier& barrier, OnServer on_server);
 
-    void set(const RecordOptions& options) noexcept { options_ = options; }
+    void set(const RecordOptions& options) {
+        options_ = options;
+        filter_ = watch_calls(options);
+    }
     [[nodiscard]] dev_t device() const noexcept { return device_; }
     /// See the methods of Mount with these names.
     [[nodiscard]] int watch_syncs() const noexcept;
@@ -72,6 +76,7 @@ class SyncCalls {
     std::vector<UniqueFd> listeners_{}; // of serve_all()
     SignalGuard signals_{recorder_};
     RecordOptions options_{};
+    trace::SeccompProgram filter_ = watch_calls(options_);
     std::uint64_t calls_ = 0;
     std::optional<int> failed_close_{}; // its descriptor
     std::multimap<Clock::time_point, std::uint64_t> delayed_{};

@@ -42,7 +42,7 @@ UniqueFd landlock_rules(const Layout& layout) {
     return set;
 }
 
-int confine(const UniqueFd& landlock, std::vector<sock_filter>& filter) noexcept {
+int confine(const UniqueFd& landlock, const trace::SeccompProgram& filter) noexcept {
     // Root keeps what it needs for files and users, but not for clocks, devices or networks.
     constexpr std::uint32_t kept =
         1U << CAP_CHOWN | 1U << CAP_DAC_OVERRIDE | 1U << CAP_FOWNER | 1U << CAP_FSETID |
@@ -57,14 +57,11 @@ int confine(const UniqueFd& landlock, std::vector<sock_filter>& filter) noexcept
     rlimit core{};
     ::getrlimit(RLIMIT_CORE, &core);
     core.rlim_cur = core.rlim_max = std::min<rlim_t>(core.rlim_max, 1);
-    const sock_fprog program{static_cast<std::uint16_t>(filter.size()), filter.data()};
-    const bool done =
-        ::syscall(SYS_capset, &header, sets.data()) == 0 && ::setrlimit(RLIMIT_CORE, &core) == 0 &&
-        ::prctl(PR_SET_NO_NEW_PRIVS, 1L, 0L, 0L, 0L) == 0 &&
-        (!landlock || ::syscall(SYS_landlock_restrict_self, landlock.get(), 0) == 0) &&
-        ::syscall(SYS_seccomp, SECCOMP_SET_MODE_FILTER, SECCOMP_FILTER_FLAG_SPEC_ALLOW, &program) ==
-            0;
-    return done ? 0 : errno;
+    const bool done = ::syscall(SYS_capset, &header, sets.data()) == 0 &&
+                      ::setrlimit(RLIMIT_CORE, &core) == 0 &&
+                      ::prctl(PR_SET_NO_NEW_PRIVS, 1L, 0L, 0L, 0L) == 0 &&
+                      (!landlock || ::syscall(SYS_landlock_restrict_self, landlock.get(), 0) == 0);
+    return done ? filter.install(SECCOMP_FILTER_FLAG_SPEC_ALLOW) : errno;
 }
 
 } // namespace promtact::posix::traced

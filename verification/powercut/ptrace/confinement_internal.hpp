@@ -13,6 +13,6 @@ namespace promtact::posix::traced {
 /// Invalid before Linux 5.19, or if Landlock is off.
 UniqueFd landlock_rules(const Layout& layout);
 /// For the child, just before exec. Returns 0 or an errno, and is async-signal-safe.
-int confine(const UniqueFd& landlock, std::vector<sock_filter>& filter) noexcept;
+int confine(const UniqueFd& landlock, const trace::SeccompProgram& filter) noexcept;
 
 } // namespace promtact::posix::traced

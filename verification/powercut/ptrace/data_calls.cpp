@@ -17,6 +17,7 @@
 #include <fmt/format.h>
 
 #include <promtact/posix/model.hpp>
+#include <promtact/trace/tracee.hpp>
 
 #include "../recorder/held_calls_internal.hpp"
 #include "handlers_internal.hpp"
@@ -115,8 +116,8 @@ class DataCall {
         std::string digits = fmt::format("{:08x}", boot_.id);
         const std::optional<Range> range = transferred_range();
         if (!range || range->offset >= digits.size() || stop_.perform() <= 0) return;
-        const iovec ours{&digits[range->offset], digits.size() - range->offset};
-        ::process_vm_writev(stop_.thread, &ours, 1, buffers_.data(), buffers_.size(), 0);
+        trace::write_buffers(
+            stop_.thread, buffers_, &digits[range->offset], digits.size() - range->offset);
     }
 
     [[nodiscard]] bool has_one_buffer() const {
@@ -245,8 +246,7 @@ class DataCall {
             .data = bytes};
         auto refusal = recorder_.refusal_of_write(op, stop_.thread);
         if (refusal) {
-            const iovec ours{bytes.data(), bytes.size()};
-            ::process_vm_readv(stop_.thread, &ours, 1, buffers_.data(), buffers_.size(), 0);
+            trace::read_buffers(stop_.thread, buffers_, bytes.data(), bytes.size());
             if (refusal->written == 0)
                 return stop_.answer(recorder_.write(op, flags_, stop_.thread, refusal));
         }

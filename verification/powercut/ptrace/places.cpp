@@ -8,6 +8,8 @@
 #include <climits>
 #include <fmt/format.h>
 
+#include <promtact/trace/tracee.hpp>
+
 #include "places_internal.hpp"
 
 namespace promtact::posix::traced {
@@ -33,9 +35,7 @@ struct stat Place::status() const {
 }
 
 Place place_of(Stop& stop, int fd) {
-    Place place{
-        .link = fd == AT_FDCWD ? fmt::format("/proc/{}/cwd", stop.thread)
-                               : fmt::format("/proc/{}/fd/{}", stop.thread, fd)};
+    Place place{.link = trace::directory_link(stop.thread, fd)};
     place.path = link_target(AT_FDCWD, place.link.c_str());
     if (!place.path.empty()) return place;
     if (errno != ENOENT) stop.hidden = true;

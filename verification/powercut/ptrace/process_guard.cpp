@@ -109,7 +109,7 @@ void ProcessGuard::handle(Stop& stop) {
     } else if (kind == Kind::hide) {
         if (stop.word(1) == 0) stop.answer(0); // we could no longer read its memory
     } else {
-        PROMTACT_ASSERT(kind == Kind::forbidden);
+        PROMTACT_ASSERT(kind == Kind::escape);
         boot_.refuse(stop, stop.is(SYS_io_uring_setup) ? ENOSYS : EPERM, "", use_fuse);
     }
 }

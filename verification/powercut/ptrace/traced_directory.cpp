@@ -133,7 +133,7 @@ Result<TracedRun> TracedDirectory::run(
         .closes = watches(Call::close),
         .listings = state.test,
         .lookups = tracing.lookups};
-    std::vector<sock_filter> filter = traced::filter_for(state.boot->extras);
+    const trace::SeccompProgram filter = traced::filter_for(state.boot->extras);
     traced::SocketGuard sockets(*state.boot);
     std::uint64_t syncs = 0;
     traced::Tracer tracer(

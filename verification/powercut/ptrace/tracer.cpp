@@ -10,14 +10,14 @@
 #include <sys/ptrace.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
-#include <sys/uio.h>
 #include <sys/wait.h>
 
 #include <climits>
 
 #include <promtact/base/procfs.hpp>
 #include <promtact/base/registers.hpp>
-#include <promtact/base/seccomp_filter.hpp>
+#include <promtact/trace/seccomp_filter.hpp>
+#include <promtact/trace/tracee.hpp>
 
 #include "../recorder/threads_internal.hpp"
 #include "tracer_internal.hpp"
@@ -30,24 +30,15 @@ using process::Registers;
 constexpr std::uint64_t reserved_bytes = std::uint64_t{8} * PATH_MAX;
 
 std::size_t Stop::read(std::uint64_t address, void* into, std::size_t size) {
-    const iovec ours{into, size};
-    const iovec theirs{reinterpret_cast<void*>(address), size};
-    const ssize_t got = ::process_vm_readv(thread, &ours, 1, &theirs, 1, 0);
-    if (got < 0 && errno != EFAULT && errno != ESRCH) hidden = true;
-    return got < 0 ? 0 : static_cast<std::size_t>(got);
+    return trace::read_memory(thread, address, into, size, &hidden);
 }
 
 std::optional<std::string> Stop::text_at(std::uint64_t address) {
-    std::array<char, PATH_MAX + 1> text{};
-    const std::size_t got = read(address, text.data(), PATH_MAX);
-    if (got < PATH_MAX && std::strlen(text.data()) == got) return std::nullopt;
-    return text.data();
+    return trace::read_path(thread, address, &hidden);
 }
 
 bool Stop::write(std::uint64_t address, std::string_view bytes) const {
-    const iovec ours{const_cast<char*>(bytes.data()), bytes.size()}; // NOLINT: it is only read
-    const iovec theirs{reinterpret_cast<void*>(address), bytes.size()};
-    return ::process_vm_writev(thread, &ours, 1, &theirs, 1, 0) == std::ssize(bytes);
+    return trace::write_memory(thread, address, bytes.data(), bytes.size());
 }
 
 bool Stop::reserve_memory() {
@@ -65,7 +56,7 @@ bool Stop::reserve_memory() {
     call = resumes_ ? Registers::at_exit(thread, arguments[0]) : std::nullopt;
     if (!call) return false;
     if (call->result > 0) tracer.memory_[thread] = static_cast<std::uint64_t>(call->result);
-    call->number = static_cast<std::uint64_t>(rule->number);
+    call->number = rule->number;
     call->arguments = arguments;
     call->next = call->result > 0 ? Registers::Next::repeat : Registers::Next::answer;
     call->store(thread);
@@ -173,8 +164,8 @@ void Tracer::present(int thread, bool deferred) {
     ::ptrace(PTRACE_GET_SYSCALL_INFO, thread, sizeof call, &call);
     if (call.op != PTRACE_SYSCALL_INFO_SECCOMP) return; // it was killed
     Stop stop(*this, thread);
-    const bool native = call.arch == process::native_architecture;
-    stop.rule = native ? rule_for(call.seccomp.nr) : nullptr;
+    const bool native = call.arch == trace::native_architecture;
+    stop.rule = native ? trace::find_system_call(call.seccomp.nr) : nullptr;
     stop.deferred = deferred;
     std::memcpy(stop.arguments.data(), call.seccomp.args, sizeof stop.arguments);
     stop.replaced_ = stop.arguments;
@@ -216,7 +207,7 @@ bool Tracer::present_trap(int thread) {
     ::ptrace(PTRACE_GETSIGINFO, thread, nullptr, &signal);
     if (signal.si_code != from_seccomp || signal.si_syscall != SYS_io_uring_setup) return false;
     Stop stop(*this, thread);
-    stop.rule = rule_for(SYS_io_uring_setup);
+    stop.rule = trace::find_system_call(SYS_io_uring_setup);
     stop.performed_ = true;
     if (!hooks_.on_call(stop)) kill_all();
     ::ptrace(PTRACE_CONT, thread, nullptr, nullptr);

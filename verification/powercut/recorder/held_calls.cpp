@@ -4,7 +4,6 @@
 #include <cerrno>
 #include <cinttypes>
 #include <cstdio>
-#include <cstring>
 #include <filesystem>
 
 #include <fcntl.h>
@@ -15,50 +14,24 @@
 #include <fmt/format.h>
 
 #include <promtact/base/list_directory.hpp>
+#include <promtact/base/pass_descriptor.hpp>
 #include <promtact/base/read_file.hpp>
+#include <promtact/trace/system_calls.hpp>
+#include <promtact/trace/tracee.hpp>
 
 #include "held_calls_internal.hpp"
 
 namespace promtact::posix {
-namespace {
-
-// A message with room for one descriptor.
-struct FdMessage {
-    FdMessage() {
-        header.msg_iov = &data;
-        header.msg_iovlen = 1;
-        header.msg_control = control.data();
-        header.msg_controllen = control.size();
-    }
-    FdMessage(const FdMessage&) = delete;
-    FdMessage& operator=(const FdMessage&) = delete;
-
-    char byte = 0;
-    iovec data{&byte, 1};
-    alignas(cmsghdr) std::array<char, CMSG_SPACE(sizeof(int))> control{};
-    msghdr header{};
-};
-
-} // namespace
 
 int send_listener(const UniqueFd& socket, int listener) noexcept {
-    if (listener < 0) return errno;
-    FdMessage message;
-    cmsghdr* rights = CMSG_FIRSTHDR(&message.header);
-    rights->cmsg_len = CMSG_LEN(sizeof listener);
-    rights->cmsg_level = SOL_SOCKET;
-    rights->cmsg_type = SCM_RIGHTS;
-    std::memcpy(CMSG_DATA(rights), &listener, sizeof listener);
-    return ::sendmsg(socket.get(), &message.header, 0) == 1 ? 0 : errno;
+    return listener >= 0 && send_with_descriptor(socket, "", 1, listener, 0) == 1 ? 0 : errno;
 }
 
 UniqueFd receive_listener(const UniqueFd& socket) {
-    FdMessage message;
-    if (::recvmsg(socket.get(), &message.header, MSG_DONTWAIT | MSG_CMSG_CLOEXEC) != 1) return {};
-    const cmsghdr* rights = CMSG_FIRSTHDR(&message.header);
-    int listener = -1;
-    if (rights != nullptr) std::memcpy(&listener, CMSG_DATA(rights), sizeof listener);
-    return UniqueFd(listener);
+    char byte = 0;
+    UniqueFd listener;
+    receive_with_descriptor(socket, &byte, 1, listener, MSG_DONTWAIT);
+    return listener;
 }
 
 void respond(const UniqueFd& listener, std::uint64_t id, std::optional<std::int64_t> result) {
@@ -70,29 +43,24 @@ void respond(const UniqueFd& listener, std::uint64_t id, std::optional<std::int6
 }
 
 std::uint64_t open_flags(const seccomp_notif& call) {
-    if (call.data.nr != SYS_openat2) return call.data.args[call.data.nr == SYS_openat ? 2 : 1];
-    std::uint64_t flags = 0; // the first field of struct open_how
-    const iovec ours{&flags, sizeof flags};
-    const iovec theirs{reinterpret_cast<void*>(call.data.args[2]), sizeof flags};
-    ::process_vm_readv(static_cast<pid_t>(call.pid), &ours, 1, &theirs, 1, 0);
-    return flags;
+    const trace::SystemCall& open =
+        *trace::find_system_call(static_cast<std::uint32_t>(call.data.nr));
+    return trace::open_flags(static_cast<int>(call.pid), open, call.data.args[open.file.path + 1]);
 }
 
 std::string opened_path(const seccomp_notif& call) {
-    const bool at = call.data.nr == SYS_openat || call.data.nr == SYS_openat2;
-    std::array<char, PATH_MAX + 1> path{};
-    const iovec ours{path.data(), PATH_MAX};
-    const iovec theirs{reinterpret_cast<void*>(call.data.args[at ? 1 : 0]), PATH_MAX};
-    // The count is short if the next page is not mapped.
-    if (::process_vm_readv(static_cast<pid_t>(call.pid), &ours, 1, &theirs, 1, 0) <= 0) return "";
-    if (path[0] == '/') return fmt::format("/proc/{}/root{}", call.pid, path.data());
-    if (at && static_cast<int>(call.data.args[0]) != AT_FDCWD)
-        return fmt::format("{}/{}", descriptor_path(call), path.data());
-    return fmt::format("/proc/{}/cwd/{}", call.pid, path.data());
+    const auto thread = static_cast<int>(call.pid);
+    const trace::FileArgument file =
+        trace::find_system_call(static_cast<std::uint32_t>(call.data.nr))->file;
+    const std::optional<std::string> path = trace::read_path(thread, call.data.args[file.path]);
+    if (!path) return "";
+    if (path->starts_with('/')) return fmt::format("/proc/{}/root{}", thread, *path);
+    const int fd = file.fd < 0 ? AT_FDCWD : static_cast<int>(call.data.args[file.fd]);
+    return fmt::format("{}/{}", trace::directory_link(thread, fd), *path);
 }
 
 std::string descriptor_path(const seccomp_notif& call) {
-    return fmt::format("/proc/{}/fd/{}", call.pid, static_cast<int>(call.data.args[0]));
+    return trace::descriptor_link(static_cast<int>(call.pid), static_cast<int>(call.data.args[0]));
 }
 
 std::optional<Descriptor> descriptor_of(const seccomp_notif& call) {
@@ -143,17 +111,15 @@ std::optional<Transfer> transfer_of(const seccomp_notif& call) {
         .offset = moves ? file->position : arguments[3],
         .moves_position = moves,
         .flags = file->flags};
-    void* address = reinterpret_cast<void*>(arguments[1]);
     if (is(SYS_read, SYS_write) || is(SYS_pread64, SYS_pwrite64)) {
-        transfer.buffers.push_back({address, arguments[2]});
+        transfer.buffers.push_back({reinterpret_cast<void*>(arguments[1]), arguments[2]});
     } else {
         if (arguments[2] > IOV_MAX) return std::nullopt;
         transfer.buffers.resize(arguments[2]);
-        const iovec ours{transfer.buffers.data(), transfer.buffers.size() * sizeof(iovec)};
-        const iovec theirs{address, ours.iov_len};
-        const ssize_t got =
-            ::process_vm_readv(static_cast<pid_t>(call.pid), &ours, 1, &theirs, 1, 0);
-        if (got != static_cast<ssize_t>(ours.iov_len)) return std::nullopt;
+        const std::size_t size = transfer.buffers.size() * sizeof(iovec);
+        const auto thread = static_cast<int>(call.pid);
+        if (trace::read_memory(thread, arguments[1], transfer.buffers.data(), size) != size)
+            return std::nullopt;
     }
     for (const iovec& buffer : transfer.buffers)
         transfer.length += buffer.iov_len;

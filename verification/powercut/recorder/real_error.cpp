@@ -21,6 +21,7 @@
 #include <promtact/base/assert.hpp>
 #include <promtact/base/procfs.hpp>
 #include <promtact/posix/real_error.hpp>
+#include <promtact/trace/tracee.hpp>
 
 #include "error_injector_internal.hpp"
 #include "held_calls_internal.hpp"
@@ -55,6 +56,7 @@ class RealError::Supervisor {
         : ours(ends[0]), theirs(ends[1]), error_(model.op(model.first_error())),
           name_(name_key(model.path(model.facts(model.first_error()).path))), device_(device),
           fault_(std::move(fault)) {
+        std::vector<int> calls(write_calls.begin(), write_calls.end());
         if (error_.attempt == Call::read) {
             calls.insert(calls.end(), read_calls.begin(), read_calls.end());
             skipped_ = error_.began;
@@ -64,6 +66,7 @@ class RealError::Supervisor {
             count_calls(model);
         }
         if (error_.attempt == Call::allocate) error_.length -= error_.offset;
+        filter = watch_numbers(calls);
         thread_ = std::thread(&Supervisor::serve, this);
     }
     Supervisor(const Supervisor&) = delete;
@@ -81,7 +84,7 @@ class RealError::Supervisor {
 
     UniqueFd ours; // the child sends the listener through this pair
     UniqueFd theirs;
-    std::vector<int> calls{write_calls.begin(), write_calls.end()};
+    trace::SeccompProgram filter{};
     std::atomic<std::uint64_t> rounds{0}; // of proceed()
     std::atomic<Answer> answer{Answer::missed};
     std::atomic<bool> reached{false};
@@ -242,12 +245,11 @@ class RealError::Supervisor {
         const std::uint64_t length = transfer.length;
         if (!is_due(call, error_.attempt == Call::write, length) || length > bytes_max) return {};
         std::vector<Page> pages(whole_pages(length) / page_bytes);
-        const iovec copy{pages.data(), length};
+        void* const copy = pages.data();
         const UniqueFd file = borrow_descriptor(call);
-        const ssize_t got = ::process_vm_readv(
-            static_cast<pid_t>(call.pid), &copy, 1, transfer.buffers.data(),
-            transfer.buffers.size(), 0);
-        if (!file || got != static_cast<ssize_t>(length)) return {};
+        const auto caller = static_cast<int>(call.pid);
+        if (!file || trace::read_buffers(caller, transfer.buffers, copy, length) != length)
+            return {};
         std::uint64_t done = 0;
         int error = 0;
         while (done < length && error == 0) {
@@ -256,7 +258,7 @@ class RealError::Supervisor {
             const bool direct = (transfer.flags & O_DIRECT) != 0;
             const std::size_t step =
                 std::min(length - done, direct ? length : whole_pages(at + 1) - at);
-            const char* from = static_cast<const char*>(copy.iov_base) + done;
+            const char* from = static_cast<const char*>(copy) + done;
             const ssize_t count = transfer.moves_position
                                       ? ::write(file.get(), from, step)
                                       : ::pwrite(file.get(), from, step, static_cast<off_t>(at));
@@ -309,7 +311,7 @@ RealError::create(const Model& model, const std::filesystem::path& data, Fault f
 }
 
 int RealError::watch() const noexcept {
-    return send_listener(supervisor_->theirs, watch_numbers(supervisor_->calls));
+    return send_listener(supervisor_->theirs, install_listener(supervisor_->filter));
 }
 
 void RealError::proceed() noexcept {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <array>
+#include <cerrno>
 
 #include <fcntl.h>
 #include <sys/ioctl.h>
@@ -8,28 +9,28 @@
 #include <sys/ptrace.h>
 #include <sys/syscall.h>
 #include <sys/uio.h>
-
-#include <promtact/base/seccomp_filter.hpp>
+#include <unistd.h>
 
 #include "watched_calls_internal.hpp"
 
 namespace promtact::posix {
 namespace {
 
-using process::argument_has;
-using process::argument_is;
+using trace::argument_has;
+using trace::argument_is;
 
 struct SystemCall {
     std::uint32_t arch;
     std::uint32_t number;
     Watched what;
-    process::ArgumentTest test{};
+    trace::ArgumentTest test{};
 };
 
-constexpr std::uint32_t native = process::native_architecture;
-constexpr std::uint32_t compat = process::compat_architecture;
+constexpr std::uint32_t native = trace::native_architecture;
+constexpr std::uint32_t compat = trace::compat_architecture;
 
-constexpr process::ArgumentTest shared_file{3, MAP_SHARED, MAP_SHARED, MAP_SHARED | MAP_ANONYMOUS};
+constexpr trace::ArgumentTest shared_file{
+    .index = 3, .value = MAP_SHARED, .same = MAP_SHARED | MAP_ANONYMOUS};
 // <linux/fs.h> conflicts with <sys/mount.h>.
 constexpr std::uint32_t ficlone = _IOW(0x94, 9, int);
 constexpr std::uint32_t ficlonerange = _IOC(_IOC_WRITE, 0x94, 13, 32);
@@ -93,45 +94,43 @@ bool is_needed(Watched what, const RecordOptions& options) {
     return options.orders_stores || (what != Watched::mmap && what != Watched::truncate);
 }
 
-int install_listener(process::SeccompFilter& filter) {
+} // namespace
+
+int install_listener(const trace::SeccompProgram& filter) noexcept {
     const unsigned long flags = SECCOMP_FILTER_FLAG_NEW_LISTENER | SECCOMP_FILTER_FLAG_SPEC_ALLOW;
     const int listener = filter.install_with(flags | SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV);
     return listener < 0 && errno == EINVAL ? filter.install_with(flags) : listener; // before 5.19
 }
-
-} // namespace
 
 bool can_watch_calls() {
     std::uint32_t action = SECCOMP_RET_USER_NOTIF;
     return native != 0 && ::syscall(SYS_seccomp, SECCOMP_GET_ACTION_AVAIL, 0, &action) == 0;
 }
 
-int watch_calls(const RecordOptions& options) noexcept {
-    process::SeccompFilter filter(SECCOMP_RET_USER_NOTIF);
+trace::SeccompProgram watch_calls(const RecordOptions& options) {
+    trace::SeccompFilter filter(SECCOMP_RET_USER_NOTIF);
     for (const SystemCall& call : watched) {
         filter.architecture = call.arch;
         if (call.what == Watched::sigaction) {
-            filter.trace_with(call.number, 1);
+            filter.trace(call.number, {trace::argument_not_null(1)});
         } else if (is_needed(call.what, options)) { // each crash state compiles the filter anew
-            const bool always = call.test.min == 0 && call.test.max == UINT32_MAX;
-            always ? filter.trace(call.number) : filter.trace(call.number, {call.test});
+            filter.trace(call.number, {call.test});
         }
     }
-    return install_listener(filter);
+    return filter.compile();
 }
 
-int watch_numbers(std::span<const int> calls) noexcept {
-    process::SeccompFilter filter(SECCOMP_RET_USER_NOTIF);
+trace::SeccompProgram watch_numbers(std::span<const int> calls) {
+    trace::SeccompFilter filter(SECCOMP_RET_USER_NOTIF);
     for (const int number : calls)
         filter.trace(static_cast<std::uint32_t>(number));
-    return install_listener(filter);
+    return filter.compile();
 }
 
 std::optional<Watched> watched_as(const seccomp_data& call) {
     for (const SystemCall& one : watched) {
-        const std::uint64_t value = call.args[one.test.index] & one.test.mask;
         if (one.arch == call.arch && one.number == static_cast<std::uint32_t>(call.nr) &&
-            value >= one.test.min && value <= one.test.max) {
+            one.test.holds(call.args[one.test.index])) {
             return one.what;
         }
     }

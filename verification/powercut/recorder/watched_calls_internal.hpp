@@ -11,6 +11,7 @@
 #include <linux/seccomp.h>
 
 #include <promtact/posix/mount.hpp>
+#include <promtact/trace/seccomp_filter.hpp>
 
 namespace promtact::posix {
 
@@ -42,11 +43,13 @@ enum class Watched : std::uint8_t {
 
 /// Whether this architecture and this kernel can report calls.
 bool can_watch_calls();
-/// Installs the filter in the calling thread. Returns its listener, or -1 with errno set.
+/// The recorder's filter.
+trace::SeccompProgram watch_calls(const RecordOptions& options);
+/// A filter that reports just these calls of the native architecture.
+trace::SeccompProgram watch_numbers(std::span<const int> calls);
+/// Installs either in the calling thread. Returns its listener, or -1 with errno set.
 /// Async-signal-safe.
-int watch_calls(const RecordOptions& options) noexcept;
-/// The same for a filter that reports just these calls of the native architecture.
-int watch_numbers(std::span<const int> calls) noexcept;
+int install_listener(const trace::SeccompProgram& filter) noexcept;
 /// Empty if the filter never reports this call.
 std::optional<Watched> watched_as(const seccomp_data& call);
 

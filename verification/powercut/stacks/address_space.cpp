@@ -8,12 +8,12 @@
 
 #include <fcntl.h>
 #include <sys/sysmacros.h>
-#include <sys/uio.h>
 
 #include <fmt/format.h>
 
 #include <promtact/base/read_file.hpp>
 #include <promtact/base/unique_fd.hpp>
+#include <promtact/trace/tracee.hpp>
 
 #include "address_space_internal.hpp"
 
@@ -82,12 +82,11 @@ std::optional<std::uint64_t> AddressSpace::word(std::uint64_t address) {
     if (address % 8 != 0) return std::nullopt;
     if ((address - window_at_) / 8 >= window_.size()) {
         window_.resize(window_words);
-        const iovec ours{window_.data(), window_words * 8};
-        const iovec theirs{reinterpret_cast<void*>(address), ours.iov_len};
         needs_lock_ = true;
-        const ssize_t got = ::process_vm_readv(thread_, &ours, 1, &theirs, 1, 0);
+        const std::size_t got =
+            trace::read_memory(thread_, address, window_.data(), window_words * 8);
         needs_lock_ = false;
-        window_.resize(static_cast<std::size_t>(std::max<ssize_t>(got, 0)) / 8);
+        window_.resize(got / 8);
         window_at_ = address;
     }
     if (window_.empty()) return std::nullopt;

@@ -14,6 +14,7 @@
 #include <optional>
 
 #include <promtact/base/process.hpp>
+#include <promtact/trace/seccomp_filter.hpp>
 
 namespace promtact::process {
 
@@ -41,14 +42,10 @@ struct TracedClock {
     std::atomic<bool> waits_or_threads = false;
 };
 
-/// Which clocks are shifted. With `all`, those of CPU time count the tracer's and not the caller's.
-enum class Clocks : std::uint8_t { wall, all };
-
 /// Makes the calling thread the tracer of a process that has yet to execute the program.
 int attach_clock_tracer(int pid);
-/// For that process to call once it is traced. Async-signal-safe.
-/// Requires: CAP_SYS_ADMIN or PR_SET_NO_NEW_PRIVS
-int stop_at_clock_calls(Clocks clocks);
+/// The filter that this process installs once it is traced. It stops only the wall clock.
+trace::SeccompProgram wall_clock_filter();
 /// Answers the calls of what this thread traces, until the last of it has exited.
 void serve_clock_calls(TracedClock& clock);
 /// The same. After a change of the offset, the tracer moves the wall-clock deadlines of waits and
@@ -56,11 +53,14 @@ void serve_clock_calls(TracedClock& clock);
 /// when a signal handler without SA_RESTART runs on its thread.
 void serve_clock_calls(TracedClock& clock, std::atomic<std::int64_t>& followed_ns);
 
+/// The rules for all clocks and timeouts. Clocks of CPU time then count the tracer's.
+trace::SeccompFilter all_clock_rules();
 /// All of the above for Options::before_exec, with all clocks and without privileges. The started
 /// Process becomes the tracer, and the program its child. The tracer exits with the program's
 /// status, and kills the program on SIGTERM. It also shifts `rdtsc`, and refuses io_uring.
 /// Requires: the clock is in shared memory, and the caller of Process::start() has no other threads
-int fork_under_clock_tracer(TracedClock& clock);
+/// Requires: `filter` is compiled from all_clock_rules()
+int fork_under_clock_tracer(TracedClock& clock, const trace::SeccompProgram& filter);
 /// Lets time pass for such a program. Once all its threads are blocked, its clocks advance, its
 /// timed waits end and its timers fire. Returns when the threads are blocked again, with the number
 /// of stops that the busiest one has made for the tracer. Empty if that takes longer than `limit`;

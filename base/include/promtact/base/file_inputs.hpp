@@ -40,8 +40,11 @@ class FileInputLog {
     std::array<char, 4 << 20> records_; // each is a state, a path and a zero byte
 };
 
+/// The filter for the function below.
+trace::SeccompProgram input_filter();
 /// fork_under_clock_tracer(), with a tracer that also lists the inputs. It leaves out /proc and
 /// /sys, which differ between processes.
-int fork_under_input_tracer(TracedClock& clock, FileInputLog& log);
+int fork_under_input_tracer(
+    TracedClock& clock, FileInputLog& log, const trace::SeccompProgram& filter);
 
 } // namespace promtact::process

@@ -23,7 +23,7 @@ class TracerGuest {
 };
 
 /// serve_clock_calls() with a guest, which may be null. Unless `shifts` is set, programs keep the
-/// vDSO, and must not have called stop_at_clock_calls().
+/// vDSO, and must not have installed wall_clock_filter().
 void serve_traced_calls(
     TracedClock& clock, std::atomic<std::int64_t>& followed_ns, bool shifts, TracerGuest* guest);
 
