@@ -6,6 +6,7 @@
 #include <promtact/base/disk_watch.hpp>
 #include <promtact/base/kernel_text.hpp>
 #include <promtact/base/list_directory.hpp>
+#include <promtact/base/text.hpp>
 
 namespace promtact {
 
@@ -63,10 +64,7 @@ Result<DiskWatch> DiskWatch::below(const BlockDeviceFacts& device, const SystemR
 }
 
 std::string DiskWatch::names() const {
-    std::string text;
-    for (const BlockDeviceFacts& disk : disks_)
-        text += (text.empty() ? "" : "+") + disk.name;
-    return text;
+    return strings::joined(disks_, "+", &BlockDeviceFacts::name);
 }
 
 bool DiskWatch::expects_flushes() const noexcept {

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include <promtact/base/json_reader.hpp>
+#include <promtact/base/text.hpp>
 
 namespace promtact {
 namespace {
@@ -193,9 +194,7 @@ void ObjectReader::finish() {
     if (value_.kind != JsonKind::object) return;
     std::sort(known_.begin(), known_.end());
     known_.erase(std::unique(known_.begin(), known_.end()), known_.end());
-    std::string allowed;
-    for (const std::string& name : known_)
-        allowed += (allowed.empty() ? "" : ", ") + name;
+    const std::string allowed = strings::joined(known_);
     for (std::size_t i = 0; i < value_.children.size(); ++i) {
         if (asked_[i]) continue;
         const JsonValue& child = value_.children[i];

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
+#include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
 #include <promtact/base/assert.hpp>
@@ -15,18 +16,13 @@ std::string quoted(std::string_view text) {
 }
 
 std::string list(std::span<const std::uint64_t> items) {
-    std::string text = "[";
-    for (const std::uint64_t item : items)
-        text += (text.size() == 1 ? "" : ", ") + std::to_string(item);
-    return text + "]";
+    return fmt::format("[{}]", fmt::join(items, ", "));
 }
 
 template <class Items>
 std::string quoted_list(const Items& items) {
-    std::string text = "[";
-    for (const std::string_view item : items)
-        text += (text.size() == 1 ? "" : ", ") + quoted(item);
-    return text + "]";
+    return "[" + strings::joined(items, ", ", [](std::string_view item) { return quoted(item); }) +
+           "]";
 }
 
 } // namespace

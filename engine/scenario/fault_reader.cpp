@@ -6,6 +6,7 @@
 
 #include <promtact/base/durations.hpp>
 #include <promtact/base/numbers.hpp>
+#include <promtact/base/text.hpp>
 #include <promtact/scenario/kernel.hpp>
 
 #include "fault_fields_internal.hpp"
@@ -16,10 +17,8 @@ namespace {
 constexpr std::uint64_t steps_max = std::uint64_t{1} << 40;
 
 std::string kinds() {
-    std::string text;
-    for (const FaultKind kind : all_fault_kinds)
-        text += (text.empty() ? "" : ", ") + std::string(to_string(kind));
-    return text + ", power";
+    return strings::joined(all_fault_kinds, ", ", [](FaultKind kind) { return to_string(kind); }) +
+           ", power";
 }
 
 // The fields of one fault; each is asked for by the kind that has it, so that finish() names all
@@ -400,9 +399,8 @@ class FaultReader {
         if (kind) {
             params.fault = *kind;
         } else if (!name.empty()) {
-            std::string all;
-            for (const DiskFault one : all_disk_faults)
-                all += (all.empty() ? "" : ", ") + std::string(to_string(one));
+            const std::string all = strings::joined(
+                all_disk_faults, ", ", [](DiskFault one) { return to_string(one); });
             object_.complain("fault", "is an unknown disk fault; one of " + all + ", stall");
         }
         const bool by_chance = params.fault != DiskFault::full;

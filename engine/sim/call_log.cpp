@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include <promtact/base/assert.hpp>
+#include <promtact/base/text.hpp>
 
 #include "call_log_internal.hpp"
 #include "step_watch_internal.hpp"
@@ -63,9 +64,8 @@ refuse_workload(std::span<const WorkloadType> types, const Scenario& scenario) {
     const Workload& workload = *scenario.workload;
     const WorkloadType* type = find_type(types, workload);
     if (type == nullptr) {
-        std::string names(types.empty() ? register_workload : "");
-        for (const WorkloadType& one : types)
-            names += (names.empty() ? "" : ", ") + one.name;
+        const std::string names = types.empty() ? std::string(register_workload)
+                                                : strings::joined(types, ", ", &WorkloadType::name);
         return Objection{
             "workload.type",
             fmt::format("there is no workload \"{}\"; it has {}", workload.type, names)};

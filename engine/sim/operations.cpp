@@ -2,6 +2,7 @@
 // Copyright the Promtact authors
 #include <algorithm>
 
+#include <promtact/base/text.hpp>
 #include <promtact/sim/coverage.hpp>
 #include <promtact/sim/operations.hpp>
 
@@ -44,9 +45,7 @@ void say_settings(const Scenario& scenario, std::span<const SettingRange> known,
             if (setting.value > 1)
                 say("settings." + setting.name, ": setting \"" + setting.name + "\" is 0 or 1");
         } else if (range == known.end()) {
-            std::string names;
-            for (const SettingRange& one : known)
-                names += (names.empty() ? "" : ", ") + one.name;
+            const std::string names = strings::joined(known, ", ", &SettingRange::name);
             say("settings." + setting.name, " has no setting \"" + setting.name + "\"" +
                                                 (names.empty() ? "" : "; it has " + names));
         } else if (setting.value < range->low || setting.value > range->high) {
@@ -61,9 +60,7 @@ void say_operations(const Scenario& scenario, std::span<const std::string> words
     for (std::size_t number = 0; number < scenario.operations.size(); ++number) {
         const Operation& operation = scenario.operations[number];
         if (std::find(words.begin(), words.end(), operation.word) != words.end()) continue;
-        std::string names;
-        for (const std::string& word : words)
-            names += (names.empty() ? "" : ", ") + word;
+        const std::string names = strings::joined(words);
         say("operations." + std::to_string(number), " has no operation \"" + operation.word + "\"" +
                                                         (names.empty() ? "" : "; it has " + names));
     }

@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 
 #include <promtact/base/assert.hpp>
+#include <promtact/base/text.hpp>
 #include <promtact/sim/protocol.hpp>
 #include <promtact/sim/run.hpp>
 
@@ -25,10 +26,8 @@ namespace promtact::sim {
 namespace {
 
 std::string list_of(const std::vector<NodeId>& nodes) {
-    std::string text = "[";
-    for (const NodeId node : nodes)
-        text += (text.size() > 1 ? " " : "") + scenario::node_name(node);
-    return text + "]";
+    return "[" +
+           strings::joined(nodes, " ", [](NodeId node) { return scenario::node_name(node); }) + "]";
 }
 
 std::string window_of(Step start, Step end) {

@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include <promtact/base/text.hpp>
 #include <promtact/consistency/list_append.hpp>
 #include <promtact/consistency/set.hpp>
 #include <promtact/sim/workloads.hpp>
@@ -131,9 +132,8 @@ class ListAppendRun final : public WorkloadRun {
         const auto reads = std::ranges::count(
             std::any_cast<const Input&>(input).steps, true, &ListAppendModel::Step::read);
         if (typed == nullptr || std::ssize(typed->lists) != reads) return std::nullopt;
-        std::string text;
-        for (const std::vector<std::int64_t>& list : typed->lists)
-            text += (text.empty() ? "" : ", ") + elements_text(list);
+        const std::string text = strings::joined(
+            typed->lists, ", ", [](const auto& list) { return elements_text(list); });
         return text.empty() ? "ok" : text;
     }
     void observe(const Call& call) override {

@@ -10,6 +10,7 @@
 #include <fmt/ranges.h>
 
 #include <promtact/base/assert.hpp>
+#include <promtact/base/text.hpp>
 #include <promtact/sim/workloads.hpp>
 
 namespace promtact::sim {
@@ -63,9 +64,8 @@ JsonRequest to_json(const std::any& input) {
     }
     const auto* transaction = std::any_cast<ListAppendModel::Input>(&input);
     PROMTACT_ASSERT(transaction != nullptr);
-    std::string steps;
-    for (const ListAppendModel::Step& step : transaction->steps)
-        steps += (steps.empty() ? "" : ",") + step_json(step, "null");
+    const std::string steps = strings::joined(
+        transaction->steps, ",", [](const auto& step) { return step_json(step, "null"); });
     return {"txn", "[" + steps + "]"};
 }
 

@@ -412,10 +412,9 @@ Result<Answer> read_answer(std::string_view line, std::uint64_t seq) {
 }
 
 std::string json_ids(const std::vector<NodeId>& nodes) {
-    std::string items;
-    for (const NodeId node : nodes)
-        items += fmt::format("{}{}", items.empty() ? "" : ",", node.value());
-    return "[" + items + "]";
+    return "[" +
+           strings::joined(nodes, ",", [](NodeId node) { return std::to_string(node.value()); }) +
+           "]";
 }
 
 } // namespace promtact::sim::program
