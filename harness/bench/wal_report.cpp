@@ -4,6 +4,7 @@
 // The comparison of the log with the disk's ceiling as a table and as a record.
 #include <algorithm>
 
+#include <promtact/base/text.hpp>
 #include <promtact/gates/format.hpp>
 #include <promtact/gates/text_table.hpp>
 
@@ -261,11 +262,9 @@ gates::GateRecord wal_record(
     for (const WalRow& row : comparison.rows)
         add_row(row, record);
     for (const auto& [bytes, trials] : comparison.modes) {
-        std::string ranking;
-        for (const FioTrial& trial : trials) {
-            ranking += (ranking.empty() ? "" : ", ") + fio_mode(trial.job) + " " +
-                       std::to_string(trial.operations_per_second);
-        }
+        const std::string ranking = strings::joined(trials, ", ", [](const FioTrial& trial) {
+            return fio_mode(trial.job) + " " + std::to_string(trial.operations_per_second);
+        });
         record.parameters.push_back({"fio_writes_per_second_" + std::to_string(bytes), ranking});
     }
     for (const StoreRow& row : comparison.stores)

@@ -8,6 +8,7 @@
 
 #include <promtact/base/durations.hpp>
 #include <promtact/base/list_directory.hpp>
+#include <promtact/base/text.hpp>
 #include <promtact/gates/bulk_io.hpp>
 
 namespace promtact::harness {
@@ -21,10 +22,7 @@ Error bad_flag(const std::string& text) {
 }
 
 std::string system_names() {
-    std::string names;
-    for (const gates::SystemRequirements& one : gates::known_systems())
-        names.append(names.empty() ? "" : ", ").append(one.name);
-    return names;
+    return strings::joined(gates::known_systems(), ", ", &gates::SystemRequirements::name);
 }
 
 Result<gates::Profile> profile_named(std::string name) {

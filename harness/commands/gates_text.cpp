@@ -126,19 +126,14 @@ Counts count(const std::vector<GateRecord>& records) {
 
 template <class Range>
 std::string joined(const Range& texts) {
-    std::string out;
-    for (const std::string_view text : texts)
-        out += (out.empty() ? "" : ", ") + std::string(text);
+    const std::string out = strings::joined(texts);
     return out.empty() ? "-" : out;
 }
 
 std::string needs_text(const GateInfo& info) {
-    std::string out;
-    for (const gates::Need& need : info.needs) {
-        out +=
-            (out.empty() ? "" : ", ") +
-            (need.kind == gates::Need::Kind::root ? std::string("root") : std::string(need.name));
-    }
+    const std::string out = strings::joined(info.needs, ", ", [](const gates::Need& need) {
+        return need.kind == gates::Need::Kind::root ? "root" : need.name;
+    });
     return out.empty() ? "-" : out;
 }
 

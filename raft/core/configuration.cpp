@@ -6,6 +6,7 @@
 #include <utility>
 
 #include <promtact/base/assert.hpp>
+#include <promtact/base/text.hpp>
 #include <promtact/raft/configuration.hpp>
 #include <promtact/raft/configuration_codec.hpp>
 
@@ -42,10 +43,7 @@ Result<void> validate_pair(
 }
 
 void append_set(std::string& text, const std::vector<NodeId>& set) {
-    text += '(';
-    for (std::size_t i = 0; i < set.size(); ++i)
-        text += (i > 0 ? " " : "") + std::to_string(set[i]);
-    text += ')';
+    text += '(' + strings::joined(set, " ", [](NodeId id) { return std::to_string(id); }) + ')';
 }
 
 void make_set(std::vector<NodeId>& ids) {

@@ -9,6 +9,7 @@
 
 #include <promtact/base/assert.hpp>
 #include <promtact/base/bytes.hpp>
+#include <promtact/base/text.hpp>
 
 #include "comparison.hpp"
 
@@ -26,8 +27,7 @@ std::string written(const Stanza& stanza) {
         const bool bare =
             argument.values.size() == 1 && (first.empty() || first.find(',') != std::string::npos);
         text += bare ? "=" : "=(";
-        for (std::size_t i = 0; i < argument.values.size(); ++i)
-            text += (i > 0 ? "," : "") + argument.values[i];
+        text += promtact::strings::joined(argument.values, ",");
         if (!bare) text += ")";
     }
     text += "\n" + stanza.input;

@@ -9,6 +9,7 @@
 #include <set>
 #include <string>
 
+#include <promtact/base/text.hpp>
 #include <promtact/base/trace_hash.hpp>
 #include <promtact/raft/entries.hpp>
 #include <promtact/raft/memory_store.hpp>
@@ -21,10 +22,7 @@ inline std::string number(std::uint64_t value) {
 }
 /// Names of sentences as protocol_to_the_end() tells them.
 inline std::string joined(const std::set<std::string, std::less<>>& names) {
-    std::string all;
-    for (const std::string& name : names)
-        all += (all.empty() ? "" : std::string(between)) + name;
-    return all;
+    return strings::joined(names, between);
 }
 inline std::string who(raft::NodeId member) {
     return "member " + std::to_string(member);

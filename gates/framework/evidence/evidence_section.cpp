@@ -71,9 +71,7 @@ std::string control_line(const GateRecord& record) {
 }
 
 std::string run_lines(const GateRecord& record) {
-    std::string command;
-    for (const std::string& word : record.run.command)
-        command += (command.empty() ? "" : " ") + word;
+    const std::string command = strings::joined(record.run.command, " ");
     return "- Run: " + record.run.started_at + ", " + duration_text(record.run.duration_ns) +
            ", commit " + record.run.commit.substr(0, 12) + ", revision " +
            std::to_string(record.revision) + ", " + record.sample + " sample, seed " +

@@ -5,6 +5,7 @@
 
 #include <promtact/base/durations.hpp>
 #include <promtact/base/shell_word.hpp>
+#include <promtact/base/text.hpp>
 #include <promtact/gates/bulk_io.hpp>
 #include <promtact/gates/profile.hpp>
 
@@ -170,10 +171,7 @@ Profile recorded_profile(std::span<const Parameter> parameters) {
 }
 
 std::string ports_text(std::span<const std::uint16_t> ports) {
-    std::string text;
-    for (const std::uint16_t port : ports)
-        text += (text.empty() ? "" : ", ") + std::to_string(port);
-    return text;
+    return strings::joined(ports, ", ", [](std::uint16_t port) { return std::to_string(port); });
 }
 
 std::vector<std::uint16_t> ports_from(std::string_view text) {

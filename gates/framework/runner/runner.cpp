@@ -9,6 +9,7 @@
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/interrupt_guard.hpp>
 #include <promtact/base/numbers.hpp>
+#include <promtact/base/text.hpp>
 #include <promtact/gates/campaign.hpp>
 #include <promtact/gates/campaign_files.hpp>
 #include <promtact/gates/disk_fingerprint.hpp>
@@ -340,9 +341,8 @@ void select_with_requirements(
 }
 
 Error unknown_gate(std::span<const GateEntry> catalog, const std::string& name) {
-    std::string known;
-    for (const GateEntry& entry : catalog)
-        known += (known.empty() ? "" : ", ") + std::string(entry.info->id);
+    const std::string known =
+        strings::joined(catalog, ", ", [](const GateEntry& entry) { return entry.info->id; });
     return Error{
         Errc::invalid_argument, 0, "there is no gate \"" + name + "\"; there are " + known};
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include <promtact/base/shell_word.hpp>
+#include <promtact/base/text.hpp>
 #include <promtact/gates/command_words.hpp>
 
 namespace promtact::gates {
@@ -27,10 +28,7 @@ without_flags(std::span<const std::string> words, std::initializer_list<std::str
 }
 
 std::string command_text(std::span<const std::string> words) {
-    std::string text;
-    for (const std::string& word : words)
-        text += (text.empty() ? "" : " ") + shell_word(word);
-    return text;
+    return strings::joined(words, " ", shell_word);
 }
 
 } // namespace promtact::gates

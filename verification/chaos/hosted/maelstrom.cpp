@@ -6,6 +6,7 @@
 
 #include <promtact/base/choice.hpp>
 #include <promtact/base/json_line.hpp>
+#include <promtact/base/text.hpp>
 
 #include "control_internal.hpp"
 #include "maelstrom_internal.hpp"
@@ -65,10 +66,7 @@ const MaelstromWorkload* maelstrom_workload(std::string_view name) {
 }
 
 std::string maelstrom_workload_names() {
-    std::string names;
-    for (const MaelstromWorkload& one : maelstrom_workloads)
-        names.append(names.empty() ? "" : ", ").append(one.name);
-    return names;
+    return strings::joined(maelstrom_workloads, ", ", &MaelstromWorkload::name);
 }
 
 std::string grid_topology(std::uint32_t nodes) {

@@ -35,11 +35,9 @@ namespace {
 
 std::string
 node_list(const std::vector<NodeId>& nodes, const std::map<NodeId, std::string>& selectors = {}) {
-    std::string text;
-    for (const NodeId node : nodes) {
-        text += text.empty() ? "" : ",";
-        text += selectors.contains(node) ? selectors.at(node) : scenario::host_word(node);
-    }
+    const std::string text = strings::joined(nodes, ",", [&](NodeId node) {
+        return selectors.contains(node) ? selectors.at(node) : scenario::host_word(node);
+    });
     return text.empty() ? "all" : text;
 }
 

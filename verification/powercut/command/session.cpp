@@ -4,6 +4,7 @@
 
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/shell_word.hpp>
+#include <promtact/base/text.hpp>
 #include <promtact/posix/mount.hpp>
 
 #include "session_internal.hpp"
@@ -18,9 +19,7 @@ void name_commands(const Plan& plan, Report& report) {
           {"Command", plan.command},
           {"Writer", plan.writer},
           {"Checker", plan.checker}}) {
-        std::string line;
-        for (const std::string& word : words)
-            line += (line.empty() ? "" : " ") + shell_word(word);
+        std::string line = strings::joined(words, " ", shell_word);
         if (words.size() == 3 && words[0] == "sh" && words[1] == "-c") line = words[2];
         if (!words.empty()) report.commands.emplace_back(role, line);
     }
