@@ -32,6 +32,7 @@ struct TaskStat {
     std::uint64_t pending_signals = 0; // bit 0 is signal 1
 };
 
+/// Takes the text of a file `stat`. The result is empty if it is truncated or damaged.
 std::optional<TaskStat> parse_task_stat(std::string_view text);
 /// `folder` is /proc/PID or /proc/PID/task/TID. Errors: those of reading the file; format
 Result<TaskStat> read_task_stat(const std::string& folder);
