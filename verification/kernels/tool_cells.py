@@ -57,7 +57,8 @@ def powercut_scratch() -> str:
     """`powercut` with a checker that replaces a directory of the host"""
     shell("mkdir scratch && touch scratch/earlier")
     checker = "rm -r scratch && cp -r {data} scratch && grep -qx -e old -e new scratch/f"
-    command = f"promtact {POWERCUT} --survives power-cut --checker '{checker}' {SYNCED}"
+    command = (f"promtact {POWERCUT} --survives power-cut --promise atomic "
+               f"--checker '{checker}' {SYNCED}")
     if kernel_has("5.11"):
         shell(command, PASS)
         return "pass"

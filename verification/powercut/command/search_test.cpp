@@ -342,6 +342,18 @@ TEST_F(PowercutSearch, BufferedLinesAreNoPass) {
         1, {"vacuous: ", "must flush each line"});
 }
 
+TEST_F(PowercutSearch, ABatchOfWholeLinesPassesOnlyAfterFewSyncs) {
+    const auto batch = [](const std::string& save, const std::string& then) {
+        return posix(
+            "set -e; cd {data}; for i in $(seq 40); do f={run}-$i; " + save + "; done; " + then,
+            all_there, {"--states", "5", "--survives", "power-cut", "--cuts-per-disk", "1"});
+    };
+    const std::string lines = "seq -f {run}-%g 40";
+    expect(batch(safely, lines), 1, {"vacuous: ", "must flush each line"});
+    expect(batch(safely, "echo $f"), 0, {"pass: "});
+    expect(batch("echo x >$f", "sync -f .; " + lines), 0, {"pass: "});
+}
+
 TEST_F(PowercutSearch, ChecksGitCommitWithAChecker) {
     if (!process::find_program("git")) GTEST_SKIP() << "needs git";
     const std::string setup =

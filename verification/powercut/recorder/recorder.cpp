@@ -68,7 +68,7 @@ void Recorder::begin(Image start, const RecordOptions& options) {
     partial_line_.clear();
     enough_at_.reset();
     error_.reset();
-    syncs_ = syncs_in_line_ = line_count_ = operations_ = created_ = unsynced_bytes_ = 0;
+    syncs_ = line_count_ = operations_ = created_ = unsynced_bytes_ = 0;
     gate = SyncGate::open;
     fault_fired_ = ended_ = asynchronous_io = false;
     files_ = {};
@@ -98,7 +98,6 @@ Result<Recording> Recorder::end() {
         recording_.start,
         std::move(recording_.ops),
         std::move(recording_.read),
-        recording_.stalled_line,
         recording_.declined,
         std::move(recording_.stacks),
         std::move(recording_.accesses),
@@ -212,7 +211,6 @@ void Recorder::read_lines() {
             partial_line_.append(rest.substr(0, end));
             if (active() && !ended_) append({.call = Call::acknowledge, .data = partial_line_});
             partial_line_.clear();
-            syncs_in_line_ = 0;
             rest.remove_prefix(end + 1);
         }
         note_order(std::exchange(printer_, 0));
@@ -469,7 +467,6 @@ Recorder::sync(Inode inode, bool data_only, int thread, std::optional<Range> wri
     if (errors_.refusal(op, tree_, false, thread)) fault_fired_ = op.failed = true;
     file.dirty = false;
     read_lines();
-    if (!partial_line_.empty() && ++syncs_in_line_ >= 10) recording_.stalled_line = true;
     // Pages that the call itself wrote back hold everything written until now.
     const bool timed = began && *began >= file.last_mapped;
     op.began = std::min(timed ? *began : UINT32_MAX, static_cast<std::uint32_t>(operations_));

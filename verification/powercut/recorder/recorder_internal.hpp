@@ -171,7 +171,6 @@ class Recorder {
     std::optional<std::size_t> enough_at_{};
     std::optional<Error> error_{};
     std::uint64_t syncs_ = 0;
-    std::uint64_t syncs_in_line_ = 0;
     std::unordered_map<Inode, File> files_{};
     std::set<std::string_view> names_{};
     std::map<std::pair<Call, std::uint64_t>, std::uint64_t> accesses_{}; // by name_key(), or 0

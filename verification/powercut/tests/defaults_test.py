@@ -61,6 +61,38 @@ class Defaults(PowercutCase):
             run("pass", recorder, "settings")
             self.assertIn(f"{self.work}/value-1a", run("vacuous", recorder, "value-$k")["reason"])
 
+    def test_a_checker_that_misses_an_undone_command_passes_only_an_atomic_promise(self):
+        def run(verdict, checker, sync, *flags):
+            return self.powercut(
+                verdict, *FEW, *flags, "--setup", "echo old >f", "--checker", checker, "--",
+                "sh", "-ec", f"echo new >t; sync t; mv t f; {sync}")
+
+        whole = "grep -qx -e old -e new f"
+        self.assertRegex(run("vacuous", whole, ":")["reason"], '"exit 0".*--promise atomic')
+        self.assertEqual(run("pass", whole, ":", "--promise", "atomic")["warnings"], [])
+        for verdict, sync in (("fail", ":"), ("pass", "sync .")):
+            run(verdict, f"if read done; then grep -qx new f; else {whole}; fi", sync)
+
+    def test_the_built_in_check_passes_no_change_to_an_existing_file_outside(self):
+        def run(verdict, change, *flags):
+            return self.powercut(
+                verdict, *FEW, "--survives", "power-cut", *flags, "--", "sh", "-ec",
+                f"(cd {self.work}/db; {change}); echo x >t; sync t; mv t done; sync .")
+
+        (self.work / "db").mkdir()
+        for name in ("real", "app.log"):
+            (self.work / "db" / name).write_text("old\n")
+        edit = "sed -i s/old/new/ real"
+        for recorder in (("--recorder", "fuse"), ("--recorder", "ptrace")):
+            for change in (edit, "rm real"):
+                self.assertIn(f"{self.work}/db/real", run("vacuous", change, *recorder)["reason"])
+            run("vacuous", "echo new >made", "--setup", f"echo old >{self.work}/db/made", *recorder)
+            run("pass", "echo ran >>app.log; : >>real; echo 1 >pid", *recorder)
+            run("pass", "true", "--setup", f"echo new >{self.work}/db/real", *recorder)
+            report = run("pass", edit, "--ignore", "real", *recorder)
+            self.assertNotIn("--ignore matches no", str(report["warnings"]))
+        run("fail", edit, "--volumes", self.work / "db")
+
     def test_what_a_writer_leaves_when_it_dies_in_the_long_run_is_checked(self):
         (self.work / "store.py").write_text(DIES)
         for verdict, end, warning in (("fail", "empties", "the checker rejects its files"),

@@ -123,7 +123,8 @@ class Hazards(PowercutCase):
     def test_a_program_that_rebuilds_its_cache_passes_only_if_the_checker_reads_that(self):
         for verdict, checker in (("pass", "grep -q old cache || grep -q old f"),
                                  ("vacuous", "grep -q old f"), ("vacuous", "cat cache f; true")):
-            self.powercut(verdict, *MODEL, "--checker", checker, *once("cat f >cache"))
+            self.powercut(verdict, *MODEL, "--promise", "atomic", "--checker", checker,
+                          *once("cat f >cache"))
 
 
 if __name__ == "__main__":

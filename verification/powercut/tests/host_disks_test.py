@@ -105,7 +105,7 @@ class PrivateMounts(OrdinaryUser):
     def test_a_disk_that_is_mounted_before_the_checks(self):
         self.expect_not_kept_alive(lambda: self.start(
             "powercut", "--checker", self.pause_at("again", "end") + "; grep -qe old -e new f",
-            *self.one_command()))
+            "--promise", "atomic", *self.one_command()))
 
     def test_a_disk_that_is_mounted_before_a_cluster_starts_again(self):
         self.signs = self.out  # the only place where a node's writes reach the host

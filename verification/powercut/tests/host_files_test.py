@@ -95,7 +95,8 @@ class AsRoot(Case):
         (self.home / "check").write_text(checker + "\ngrep -qx -e old -e new $1/f")
         (self.home / "check").chmod(0o644)
         return self.powercut(
-            *MODEL, *flags, "--setup", "echo old >f", "--checker", "sh ../check {data}", "--",
+            *MODEL, *flags, "--promise", "atomic", "--setup", "echo old >f",
+            "--checker", "sh ../check {data}", "--",
             "sh", "-c", command + "\ncd {data}; echo new >t; sync t; mv t f; sync .", **more)
 
     def text(self, name):

@@ -113,6 +113,7 @@ class Outside(Case):
 
     def test_a_journal_that_exists_only_during_the_command(self) -> None:
         self.cut(POSIX + ("--setup", "echo old >f", "--checker", "[ -e undo ] || grep . {data}/f",
+                          "--promise", "atomic",
                           "--", "sh", "-ec", ":>undo; echo new >{data}/f; sync {data}/f; rm undo"),
                  1, NEEDED, "/undo")
 
@@ -123,6 +124,7 @@ class Outside(Case):
         for size in (9, 4 << 20):
             self.cut(POSIX + ("--setup", f"echo old >{{data}}/f; truncate -s {size} flag",
                               "--checker", "head -c1 flag | grep -q 1 || grep [on] {data}/f",
+                              "--promise", "atomic",
                               "--", sys.executable, "-Sc", program), 1, "vacuous: ")
 
     def test_every_run_finds_the_users_files_and_none_changes_them(self) -> None:
@@ -162,6 +164,12 @@ class Outside(Case):
             self.cut((*words, "[ ! -e /run/up ] || exit 3; :>/run/up; " + checker, *where,
                       "--root", "root"), code, "not tested: /etc/list. ", NEEDED * code)
         self.assertFalse((self.home / "root/etc/list").exists())
+
+    def test_the_built_in_check_passes_no_change_to_a_file_of_a_root(self) -> None:
+        make_root(self.home / "root", "1")
+        for name, code, says in (("version", 1, "no crash reaches: /version"), ("new", 0, "pass:")):
+            self.cut(POSIX + ("--root", "root", "--", "sh", "-ec",
+                              f"echo 2 >/{name}; :>{{data}}/f; sync {{data}}"), code, says)
 
     def test_in_a_user_namespace(self) -> None:
         unshare = ("unshare", "-Urmpfn", "--mount-proc")

@@ -25,6 +25,7 @@ USER = 54322
 PYTHON = ("/usr/bin/python3", "-IS")
 SAVE = "echo new >t && sync t && mv t f && sync ."
 ONCE = ("--survives", "power-cut")
+SCRATCH_HOME = (*ONCE, "--ignore", "**/host")
 # Each argument must raise an error, unless it starts with a space.
 ATTEMPTS = """import ctypes, fcntl, os, resource, signal, sys
 from socket import *
@@ -245,13 +246,13 @@ class HostFiles(Traced):
         self.as_user("mkdir -m 755 cache; echo old >cache/f")
         by_descriptor = f"{' '.join(PYTHON)} -c 'import os; os.chmod(3, 0o711); os.chmod(3, 0o700)'"
         for chmod in ("chmod 700 ~/cache", "install -dm 700 ~/cache", by_descriptor + " 3<~/cache"):
-            self.expect(0, *ONCE, "--", "sh", "-ec", f"""mkdir -p ~/cache; {chmod}; cd ~/cache
-                [ $(stat -c %a .) = 700 ]; grep old f; echo new >f; cd -; {SAVE}""")
+            self.expect(0, *SCRATCH_HOME, "--", "sh", "-ec", f"""mkdir -p ~/cache; {chmod}
+                cd ~/cache; [ $(stat -c %a .) = 700 ]; grep old f; echo new >f; cd -; {SAVE}""")
         listing = f"{' '.join(PYTHON)} -c 'import os; assert len(os.listdir(3)) == 2'"
         for path, read, code, says in (("cache/f", "read x <&3", 77, "later change"),
                                        ("cache", listing, 0, "pass:")):
-            self.expect(code, *ONCE, "--", "sh", "-ec", f"""exec 3<~/{path}; chmod 700 ~/cache
-                echo >>~/cache/f; echo >~/cache/g; {read}; {SAVE}""", says=says)
+            self.expect(code, *SCRATCH_HOME, "--", "sh", "-ec", f"""exec 3<~/{path}
+                chmod 700 ~/cache; echo >>~/cache/f; echo >~/cache/g; {read}; {SAVE}""", says=says)
         self.assertEqual(self.as_user("stat -c %a cache; cat cache/*"), "755\nold\n")
 
     def test_a_descriptor_that_would_miss_a_change_gives_no_pass(self):
@@ -263,7 +264,7 @@ class HostFiles(Traced):
     def python(self, code, lines, says="pass:"):
         start = ("import ctypes, fcntl, mmap, os; os.chdir(os.environ['HOME']); "
                  "old, new = (lambda: os.open('f', 0)), (lambda: os.open('f', 2)); ")
-        self.expect(code, *ONCE, "--", "sh", "-ec", f'{" ".join(PYTHON)} -c "$0"; {SAVE}',
+        self.expect(code, *SCRATCH_HOME, "--", "sh", "-ec", f'{" ".join(PYTHON)} -c "$0"; {SAVE}',
                     start + lines, says=says)
 
     def test_a_lock_on_a_file_and_one_on_its_copy_give_no_pass(self):

@@ -14,8 +14,8 @@ from collections.abc import Callable
 
 from rootless_test import BECOME, HOST, PROMTACT, USER, Case, main
 
-ONCE = ("--confirm", "none", "--failed-syncs", "false", "--states", "3", "--jobs", "2", "--",
-        "sh", "-ec", "echo new >t; sync t; mv t f; sync .")
+ONCE = ("--confirm", "none", "--failed-syncs", "false", "--states", "3", "--jobs", "2",
+        "--promise", "atomic", "--", "sh", "-ec", "echo new >t; sync t; mv t f; sync .")
 REPOSITORY = ("git init -q --template= r; cd r; git config user.name a;"
               "git config user.email a@example.org; echo 0 >n; git add n; git commit -qm 0")
 COMMIT = "(cd r; echo $$ >>n; git commit -qam $$)"

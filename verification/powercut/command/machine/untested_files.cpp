@@ -4,11 +4,16 @@
 #include <array>
 
 #include <fnmatch.h>
+#include <sys/stat.h>
 
 #include <promtact/base/list_directory.hpp>
 #include <promtact/base/path_prefix.hpp>
+#include <promtact/base/read_file.hpp>
+#include <promtact/sandbox/host_file.hpp>
+#include <promtact/sandbox/root.hpp>
 
 #include "machine/check_merge_internal.hpp"
+#include "machine/outside_internal.hpp"
 #include "machine/untested_files_internal.hpp"
 
 namespace promtact::durability {
@@ -46,7 +51,27 @@ bool is_in_tagged_cache(
     return false;
 }
 
+// Opening a file for writing puts it into a layer too, so only the content shows a change.
+bool replaces_original(const sandbox::LayerFile& file, const std::filesystem::path& original) {
+    const mode_t mode = sandbox::link_status(original).st_mode;
+    if (!S_ISREG(mode)) return S_ISDIR(mode) || S_ISLNK(mode);
+    const auto old = read_text_file(original, Bytes{file.bytes().size() + 1});
+    return !old || *old != file.bytes();
+}
+
 } // namespace
+
+std::map<std::string, std::string>
+changed_outside(const sandbox::Layer& before, const sandbox::Layer& after) {
+    std::map<std::string, std::string> changed;
+    for (const auto& [path, file] : after) {
+        const auto old = before.find(path);
+        if (S_ISDIR(file.mode) || is_volatile(path)) continue;
+        if (old == before.end() || old->second != file)
+            changed[path.substr(is_within(path, root_graft) ? root_graft.size() : 0)] = path;
+    }
+    return changed;
+}
 
 std::vector<std::string> untested_files(const Plan& plan, const std::set<std::string>& written) {
     std::vector<std::string> files;
@@ -60,6 +85,27 @@ std::vector<std::string> untested_files(const Plan& plan, const std::set<std::st
             files.push_back(path);
     }
     return files;
+}
+
+Result<std::vector<std::string>>
+replaced_outside(const Plan& plan, const sandbox::Layer& before, const sandbox::Layer& after) {
+    std::set<std::string> names;
+    std::optional<sandbox::Root> root;
+    for (const auto& [name, path] : changed_outside(before, after)) {
+        if (name.ends_with(".log")) continue;
+        const sandbox::LayerFile& file = after.at(path);
+        if (const auto old = before.find(path); old != before.end()) {
+            if (old->second.mode != 0 && old->second.bytes() != file.bytes()) names.insert(name);
+            continue;
+        }
+        const bool in_root = name != path;
+        if (in_root && !root) {
+            PROMTACT_TRY_ASSIGN(root, sandbox::Root::open(plan.root));
+        }
+        if (replaces_original(file, in_root ? root->directory.string() + name : name))
+            names.insert(name);
+    }
+    return untested_files(plan, names);
 }
 
 std::string remedy_for_untested_files(const Plan& plan) {

@@ -13,7 +13,9 @@
 #include <promtact/posix/image.hpp>
 
 #include "explore/budget_internal.hpp"
+#include "machine/check_merge_internal.hpp"
 #include "machine/commands_internal.hpp"
+#include "machine/untested_files_internal.hpp"
 #include "trial/first_run_internal.hpp"
 #include "trial/relative_paths_internal.hpp"
 
@@ -142,6 +144,17 @@ class FirstRunner {
         return {};
     }
 
+    // The built-in check cannot see what a crash would do to these files.
+    void doubt_changes_outside(std::vector<std::string> replaced, const OldOrNew& files) {
+        std::erase_if(replaced, [&](const std::string& path) { return files.ignores(path); });
+        if (replaced.empty()) return;
+        first_.doubts.push_back(
+            {Seen::undecided,
+             "the command changed existing files outside {data}, where no crash reaches: " +
+                 summary_of(replaced) + ". To test them, " + remedy_for_untested_files(plan_) +
+                 ". If they do not matter, give their names to --ignore, without the folder"});
+    }
+
     Step use_built_in_check(const posix::Recording& recording) {
         OldOrNew& files =
             subject_.files.emplace(OldOrNew{.old = start_, .fresh = end_, .ignored = plan_.ignore});
@@ -154,15 +167,22 @@ class FirstRunner {
         warn("logs may have only their first new lines until the command ends: ", files.logs);
         std::vector<std::string> changed = files.changed_files();
         std::vector<std::string> unused = plan_.ignore;
-        for (const std::string& path : changed) {
+        const auto use_globs = [&](const std::string& path) {
             std::erase_if(
                 unused, [&](const std::string& glob) { return glob_matches(glob, path); });
-        }
+        };
+        std::ranges::for_each(changed, use_globs);
+        const bool ignores_data = unused != plan_.ignore;
+        PROMTACT_TRY_ASSIGN(
+            const std::vector<std::string> replaced,
+            replaced_outside(plan_, subject_.after_setup, outside_));
+        std::ranges::for_each(replaced, use_globs);
+        doubt_changes_outside(replaced, files);
         warn("--ignore matches no changed file: ", unused);
         std::erase_if(changed, [&](const std::string& path) {
             return skipped.contains(path) || files.ignores(path);
         });
-        if (changed.empty() && unused != plan_.ignore)
+        if (changed.empty() && ignores_data)
             return Observation{Seen::nothing_to_test, "--ignore covers every changed file"};
         report_.control_caught = files.check(start_.tree, true).failed();
         if (report_.control_caught) return {};
@@ -306,14 +326,11 @@ class FirstRunner {
             if (model.op(index).syncs()) ++syncs;
         }
         if (model.acknowledged(model.size()) < 32 * batches || syncs < 16 * batches) return;
-        const std::string text =
-            "the writer's lines came in large batches with many syncs between them, so its output "
-            "seems to be buffered. It must flush each line at once";
-        if (model.recording().stalled_line) {
-            first_.doubts.push_back({Seen::undecided, text});
-        } else {
-            report_.warnings.push_back(text);
-        }
+        first_.doubts.push_back(
+            {Seen::undecided,
+             "the writer's lines came in large batches with many syncs between them, so its output "
+             "seems to be buffered. It must flush each line at once. If it commits a whole batch "
+             "together, print one line for the batch"});
     }
 
     // A checker that accepts nothing at all is broken. One that rejects only the end of the run
@@ -360,6 +377,14 @@ class FirstRunner {
         PROMTACT_TRY_ASSIGN(const Outcome undone, check(start_, outside_, lines_, 0));
         report_.control_caught = undone.failed();
         if (undone.failed()) return {};
+        if (plan_.promise == Promise::durable) {
+            first_.doubts.push_back(
+                {Seen::blind_checker,
+                 "the checker accepted the old files after the command had succeeded. It must "
+                 "reject them when its input is the line \"exit 0\". If a crash may undo the "
+                 "command, give --promise atomic"});
+            return {};
+        }
         // A checker of consistency alone must at least notice that the changed files are damaged.
         const posix::Model& model = first_.scenario->model;
         posix::Image damaged = end_;
@@ -372,12 +397,7 @@ class FirstRunner {
         }
         PROMTACT_TRY_ASSIGN(const Outcome zeroed, check(damaged, outside_, lines_, 0));
         report_.control_caught = zeroed.failed();
-        if (zeroed.failed()) {
-            report_.warnings.emplace_back(
-                "the checker accepts the old files after the command has succeeded, so only "
-                "consistency is checked. Its input is then the line \"exit 0\"");
-            return {};
-        }
+        if (zeroed.failed()) return {};
         // The program may rebuild them from its other files, as it does a cache.
         end_.tree.walk([&](const std::string&, posix::Inode, std::string_view, posix::Inode inode) {
             if (S_ISREG(end_.tree[inode].attributes.mode))

@@ -2,8 +2,6 @@
 // Copyright the Promtact authors
 #include <utility>
 
-#include <sys/stat.h>
-
 #include <promtact/posix/candidates.hpp>
 
 #include "machine/check_merge_internal.hpp"
@@ -16,19 +14,6 @@ namespace {
 // A log that is there from the start must leave some checks for a file that comes later.
 constexpr std::uint64_t outside_checks_max = 24;
 constexpr std::uint64_t outside_checks_of_kind_max = 8;
-
-// By the names that the commands use, with their paths in the layer.
-std::map<std::string, std::string>
-changed_files(const sandbox::Layer& before, const sandbox::Layer& after) {
-    std::map<std::string, std::string> changed;
-    for (const auto& [path, file] : after) {
-        const auto old = before.find(path);
-        if (S_ISDIR(file.mode) || is_volatile(path)) continue;
-        if (old == before.end() || old->second != file)
-            changed[path.substr(is_within(path, root_graft) ? root_graft.size() : 0)] = path;
-    }
-    return changed;
-}
 
 } // namespace
 
@@ -57,7 +42,7 @@ OutsideControl::test(Executor& executor, const FailingState& accepted, const std
         return {};
     const sandbox::Layer start = subject_.plan.test ? history.at(0) : subject_.after_setup;
     sandbox::Layer layer = history.at(accepted.crash.point);
-    const std::map<std::string, std::string> changed = changed_files(start, layer);
+    const std::map<std::string, std::string> changed = changed_outside(start, layer);
     std::set<std::string> names;
     for (const auto& [name, path] : changed)
         names.insert(name);

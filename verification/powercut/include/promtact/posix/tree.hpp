@@ -190,9 +190,8 @@ struct Access {
 struct Recording {
     Image start{};
     std::vector<Op> ops{};
-    std::set<Inode> read{};    // the files of `start` that were read
-    bool stalled_line = false; // half a line was waiting for its end during many syncs
-    std::string declined{};    // the latest call that failed because the recorder lacks it
+    std::set<Inode> read{}; // the files of `start` that were read
+    std::string declined{}; // the latest call that failed because the recorder lacks it
     std::map<std::uint64_t, Stack> stacks{}; // by Op::caller
     std::vector<Access> accesses{};          // see RecordOptions
     /// The numbers of operations at which a thread was stopped after a store; see RecordOptions.
