@@ -389,7 +389,8 @@ class Guards(Traced):
                      f"os.unlink('{memory}')", f"open('{terminal}', 'w')")
         bare = self.without("landlock_create_ruleset")
         for attempt in private:  # each meets the host's file, and not an earlier one's copy
-            self.expect(0, *ONCE, "--", *PYTHON, "-c", ATTEMPTS, attempt, user=0, before=bare)
+            self.expect(0, *SCRATCH_HOME, "--", *PYTHON, "-c", ATTEMPTS, attempt, user=0,
+                        before=bare)
         for attempt in (f"os.chmod(os.open('{self.host}/f', 0), 0)",
                         f"os.chown(os.open('{self.host}', 0), 7, 7)"):
             self.expect(77, *ONCE, "--", *PYTHON, "-c", ATTEMPTS, attempt, user=0, before=bare,
