@@ -133,7 +133,7 @@ if(PROMTACT_TOOLS AND NOT PROMTACT_SANITIZE)
     COMMAND python3 -B engine/sim/program/reports_test.py "$<TARGET_FILE:promtact>")
   promtact_script_test(NodeProgram.Page LABELS unit script sim
     COMMAND python3 -B engine/sim/program/guide_test.py "$<TARGET_FILE:promtact>")
-  foreach(suite IN ITEMS Commands Errors Determinism HostClocks Lookahead Features)
+  foreach(suite IN ITEMS Commands Regress Errors Determinism HostClocks Lookahead Features)
     promtact_script_test(NodeProgram.${suite} LABELS unit script sim
       COMMAND python3 engine/sim/program/program_test.py "$<TARGET_FILE:promtact>" ${suite})
   endforeach()

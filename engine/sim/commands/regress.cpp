@@ -4,6 +4,8 @@
 // regress: runs saved failures against the present protocol and exits by their verdicts.
 #include <algorithm>
 #include <chrono>
+#include <functional>
+#include <utility>
 
 #include <unistd.h>
 
@@ -20,6 +22,7 @@
 #include "active_time_internal.hpp"
 #include "command_common_internal.hpp"
 #include "coverage_internal.hpp"
+#include "link_order_internal.hpp"
 #include "node/progress_internal.hpp"
 #include "processes_internal.hpp"
 #include "program_arguments_internal.hpp"
@@ -144,18 +147,66 @@ Regression regression_of(const Outcome& saved, const RunReport& report) {
     return one;
 }
 
+/// A protocol may tolerate such a fault once, but not the sum of many.
+bool adds_up(const Fault& fault) {
+    const auto* disk = std::get_if<DiskParams>(&fault.params);
+    if (disk == nullptr) return fault.kind == FaultKind::clock;
+    return disk->fault == DiskFault::lost || disk->fault == DiskFault::misdirected ||
+           disk->fault == DiskFault::bitrot || disk->fault == DiskFault::latent;
+}
+
+/// Repeats the faults that end within the run, with `gap` steps between the rounds. The copies
+/// follow their original, because a delay that is listed after `keepOrder` could reorder messages.
+void repeat_faults(Scenario& scenario, std::uint64_t gap) {
+    const auto repeats = [&](const Fault& fault) {
+        return fault.end.value() <= scenario.steps && !adds_up(fault);
+    };
+    std::uint64_t period = gap;
+    for (Fault& fault : scenario.faults) {
+        if (fault.kind == FaultKind::restart) fault.end = fault.start + 1;
+        if (repeats(fault)) period = std::max(period, fault.end.value() + gap);
+    }
+    for (Fault& fault : std::exchange(scenario.faults, {})) {
+        scenario.faults.push_back(fault);
+        while (repeats(fault) && fault.end.value() + period <= scenario.steps) {
+            fault.start = fault.start + period;
+            fault.end = fault.end + period;
+            scenario.faults.push_back(fault);
+        }
+    }
+}
+
+/// The first failure of runs that repeat the scenario's faults. One round shows a bug only by
+/// chance. Short gaps give many rounds, and long ones let a slow protocol recover between them.
+std::optional<Regression> fail_under_faults(const Protocol& protocol, Scenario scenario) {
+    for (const std::uint64_t gap : {25U, 50U, 100U, 200U}) {
+        ++scenario.seed;
+        Case run{.scenario = scenario, .faults_due = 0};
+        repeat_faults(run.scenario, gap);
+        const Outcome now = outcome_of(run_case(isolated(protocol), run));
+        if (now.verdict != engine::Verdict::fail) continue;
+        return Regression{
+            now.verdict, fmt::format(
+                             "in {} steps with its faults repeated: {}", scenario.steps,
+                             headline(now.verdict, now.property, now.text))};
+    }
+    return std::nullopt;
+}
+
 /// A shrunk case may end before a fixed protocol can answer, but so it does for one that never
-/// answers. A longer run without faults tells them apart.
+/// answers, and for one whose bug only comes later. A longer run without faults shows the former,
+/// and longer runs with faults the latter.
 /// Requires: the scenario has a workload
 Regression check_answers(const Protocol& protocol, const Recording& saved) {
-    Case calm{.scenario = saved.run.scenario};
+    Scenario longer = saved.run.scenario;
+    longer.steps = std::min(longer.steps, extra_steps_max) * 2 + 1000;
+    longer.workload->end = end_of_run;
+    longer.expect = {};
+    Case calm{.scenario = longer};
     Scenario& scenario = calm.scenario;
-    scenario.steps = std::min(scenario.steps, extra_steps_max) * 2 + 1000;
-    scenario.workload->end = end_of_run;
-    scenario.faults.clear();
+    std::erase_if(scenario.faults, std::not_fn(orders_links));
     scenario.drop = {};
     scenario.restart_every = {};
-    scenario.expect = {};
     const RunReport report = run_case(isolated(protocol), calm);
     const PropertyCount* own = find_property(report.properties, saved.outcome.property);
     const Outcome now = outcome_of(report);
@@ -165,9 +216,10 @@ Regression check_answers(const Protocol& protocol, const Recording& saved) {
             now.verdict, where + ": " + headline(now.verdict, now.property, now.text)};
     }
     if (own != nullptr && own->evaluations > 0) {
+        if (const auto failure = fail_under_faults(protocol, longer)) return *failure;
         return {
             .text = "the case now ends before its clients are answered; their history is correct " +
-                    where,
+                    where + ", and with its faults repeated",
             .evaluations = own->evaluations};
     }
     return Regression{

@@ -81,6 +81,20 @@ class Project(unittest.TestCase):
             self.assertIn(part, output)
 
 
+class Regress(Project):
+    def test_regress_tells_a_fix_from_a_bug_that_only_comes_later(self) -> None:
+        self.shell("promtact new p --template python && mv p/* . && cp node.py correct.py")
+        self.shell("sed -i /sync_directory/d node.py")
+        self.shell(f"promtact sweep -c scenario.json --jobs 1 --corpus found {NODE}", 1)
+        regress: str = f"promtact regress found --timeout 0 {NODE}"
+        self.shell("sed -i '/files.sync(/{p;p;p;p;p}' node.py")
+        self.expect(self.shell(regress, 1), "verdict   fail", "with its faults repeated: ")
+        self.shell("sed '/files.sync(/{p;p;p;p;p}' correct.py >node.py")
+        self.expect(self.shell(regress), "verdict   pass", "ends before its clients are answered")
+        self.shell("sed '/self.reply(/d' correct.py >node.py")
+        self.expect(self.shell(regress, 1), "verdict   vacuous")
+
+
 class Commands(Project):
     def test_each_report_marks_the_message_that_did_the_damage(self):
         for state in ("''", "f'beats {self.beats}, data {self.data}'"):
