@@ -46,7 +46,7 @@ if(PROMTACT_KERNEL)
                         WithoutTun PlainChroot OneDirectory OneVerdict HostOnly KubernetesJob BelowALoop
                         SecondaryAddress OwnName Twins PodmanMask RootWithoutCapabilities AnonymousNamespaces
                         SecondMachine DamagedBlock Waiver PresentState MemberWithData CachedVolume
-                        BatteryBackedCache UnreadDrive LostCarrier)
+                        BatteryBackedCache UnreadDrive LostCarrier BusyBackingDisk)
     promtact_script_test(GateHosts.${case} KERNEL LABELS kernel
                          COMMAND gates/testing/hosts_test.sh $<TARGET_FILE:promtact> ${case})
   endforeach()

@@ -187,6 +187,19 @@ END
     mount --bind cache "/sys/dev/block/$(mountpoint -d disk)/queue/write_cache"
     expect 1 'DO NOT reach.*set to write through' "${durable[@]}" --directory disk
     ;;
+  BusyBackingDisk) # which is a loop device too, so that only this test uses it
+    disk ext4 rw,noinit_itable
+    truncate -s 240M disk/inner
+    mkdir inner && mkfs.ext4 -q disk/inner && mount -o loop,noinit_itable disk/inner inner && sync -f disk
+    snapshot=(promtact gates run disk_at_work --directory inner --snapshot-size 16MiB --election-timeout 1m --verbose)
+    expect 0 'PASS +disk_at_work' "${snapshot[@]}"
+    # The writer ends when this script closes the pipe.
+    exec 3> >(until read -rt 0; do dd if=/dev/zero of=disk/log bs=1M count=1 conv=fsync status=none; sleep 0.1; done)
+    expect 77 "or its backing disk $(findmnt -no SOURCE disk | cut -c6-)" "${snapshot[@]}"
+    expect 0 '"backing_disk": "loop' grep -rh backing_disk state
+    exec 3>&-
+    wait $!
+    ;;
   SecondaryAddress) # the kernel connects to it from the primary one
     ip link set lo up
     ip address add 192.0.2.1/24 dev lo && ip address add 192.0.2.2/24 dev lo

@@ -75,8 +75,10 @@ std::string device_user(const BlockDeviceFacts& top, const std::function<void()>
     if (use == Use::rests) return {};
     if (const std::string array = syncing_array(top.name); !array.empty())
         return "the array " + array + " is resyncing";
-    return use == Use::heavy ? top.name + " is in heavy use"
-                             : "another program keeps syncing to " + top.name;
+    const std::string backing = backing_disk(top);
+    const std::string name = top.name + (backing.empty() ? "" : " or its backing disk " + backing);
+    return use == Use::heavy ? name + " is in heavy use"
+                             : "another program keeps syncing to " + name;
 }
 
 // NFS, ZFS and the like have no counters.
@@ -100,9 +102,8 @@ std::string file_user(const Writers& writers, const std::function<void()>& wait)
 
 std::function<Load()> load_meter(const BlockDeviceFacts& top, const SystemRoots& roots) {
     std::vector<DeviceCounters> devices;
-    for (const std::string& name : devices_below(top, roots))
-        if (const auto device = find_block_device(name, roots))
-            devices.emplace_back(*device, roots);
+    for (const BlockDeviceFacts& device : devices_reached(top.name, roots))
+        devices.emplace_back(device, roots);
     return [devices]() mutable {
         Load load;
         for (DeviceCounters& device : devices)

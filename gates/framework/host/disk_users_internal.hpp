@@ -32,7 +32,7 @@ inline constexpr std::size_t slots_max = 80;
 /// A disk that rests may still hold a live database, so this can only forbid a load.
 enum class Use : std::uint8_t { rests, syncs, heavy };
 
-/// Returns a function that gives what the devices below `top` served since its previous call.
+/// Returns a function that gives what the devices_reached() served since its previous call.
 std::function<Load()> load_meter(const BlockDeviceFacts& top, const SystemRoots& roots = {});
 
 /// Takes slots until the last quiet_slots had no sync and little load, or slots_max have passed.
@@ -45,6 +45,8 @@ std::vector<BlockDeviceFacts>
 devices_reached(const std::string& top, const SystemRoots& roots = {});
 /// Of these, a drive that an md array has only as a spare, or has given up, gets no writes.
 bool gets_writes(const std::string& device, const std::string& top, const SystemRoots& roots = {});
+/// The disk that holds the file of a loop device at or below `top`; empty if there is none.
+std::string backing_disk(const BlockDeviceFacts& top, const SystemRoots& roots = {});
 /// An md array below `top` that is being resynced, rebuilt or scrubbed; empty if there is none.
 std::string syncing_array(const std::string& top, const SystemRoots& roots = {});
 

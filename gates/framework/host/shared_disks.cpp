@@ -129,6 +129,15 @@ bool gets_writes(const std::string& device, const std::string& top, const System
     return parts_below(top, roots, Members::active).contains(device);
 }
 
+std::string backing_disk(const BlockDeviceFacts& top, const SystemRoots& roots) {
+    for (const std::string& name : devices_below(top, roots)) {
+        const auto file = read_trimmed(roots.sys + "/class/block/" + name + "/loop/backing_file");
+        if (!file) continue;
+        if (const auto below = device_at(*file, roots)) return below->disk;
+    }
+    return {};
+}
+
 std::string syncing_array(const std::string& top, const SystemRoots& roots) {
     for (const BlockDeviceFacts& device : devices_reached(top, roots)) {
         const auto action = read_trimmed(roots.sys + "/block/" + device.name + "/md/sync_action");

@@ -19,16 +19,41 @@ namespace {
 constexpr std::int64_t day_s = std::int64_t{24} * 60 * 60;
 constexpr std::uint64_t fresh_days_max = 30;
 
-// The first five show lost or damaged data. Without the others, no log was measured at all.
-constexpr std::string_view never_waived[] = {"direct_wal", "durable_write_file", mount_row,
-                                             "plug_pull",  "peer_integrity",     "create_file",
-                                             disk_row,     "peer_path",          "network"};
+// Rows that no role describes. The first 3 show lost or damaged data. Without the others, no log
+// was measured at all.
+constexpr std::string_view never_waived[] = {
+    mount_row, "peer_integrity", "direct_io", "create_file", disk_row, "peer_path", "network"};
+
+// Whether the row for such a gate as a whole fails when the gate finds lost or damaged data.
+bool shows_lost_data(GateRole::Kind kind) {
+    using Kind = GateRole::Kind;
+    switch (kind) {
+    case Kind::power_cut:
+    case Kind::latency:
+    case Kind::device_latency:
+    case Kind::log:
+    case Kind::hardware:
+    case Kind::own_system:
+        return true;
+    case Kind::plain:
+    case Kind::volume:
+    case Kind::snapshot:
+    case Kind::health:
+    case Kind::own_speed:
+    case Kind::paths:
+    case Kind::own_logic:
+        return false;
+    }
+    PROMTACT_UNREACHABLE();
+}
 
 } // namespace
 } // namespace checklist
 
 bool can_be_waived(std::string_view check) {
-    return std::ranges::count(checklist::never_waived, check) == 0;
+    // The hardware's rows fail only for what can lose or refuse a synced write.
+    return !checklist::shows_lost_data(role_of(check).kind) && !check.starts_with("hardware_") &&
+           std::ranges::count(checklist::never_waived, check) == 0;
 }
 
 bool waive(Check& row, std::span<const std::string> named) {

@@ -127,6 +127,19 @@ void add_signs(const Finding& finding, std::vector<Candidate>& all) {
     }
 }
 
+// A trace ends at a loop device, so it blames that device for other users of its backing disk.
+void blame_backing_disk(const Finding& in_use, std::vector<Candidate>& all) {
+    const std::string disk = parameter_of(*in_use.record, "backing_disk");
+    if (disk.empty()) return;
+    for (Candidate& one : all) {
+        if (one.diagnosis.cause != Cause::device || one.from->role.part != GateRole::Part::disk)
+            continue;
+        one.diagnosis.cause = Cause::neighbour;
+        one.diagnosis.summary = "Another user of " + disk + " may be what slows its loop device";
+        one.diagnosis.remedy = "repeat the run when " + disk + " is idle";
+    }
+}
+
 // The recorded ones come first: in the order of the gates, and within a gate by their share.
 std::vector<Candidate> candidates_of(std::span<const Finding> findings, const Profile& profile) {
     std::vector<Candidate> all;
@@ -142,6 +155,8 @@ std::vector<Candidate> candidates_of(std::span<const Finding> findings, const Pr
             add_measured(finding, profile, all);
         if (finding.role.kind == GateRole::Kind::device_latency && finding.record)
             add_device(finding, profile, all);
+        if (finding.role.kind == GateRole::Kind::snapshot && finding.record)
+            blame_backing_disk(finding, all);
         add_signs(finding, all);
     }
     return all;

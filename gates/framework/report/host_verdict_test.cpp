@@ -190,6 +190,18 @@ TEST(HostVerdict, AnotherProgramsLoadLeavesTheRunUndecided) {
     EXPECT_EQ(judge_run(run).summary.answer, Fitness::no) << "a quota is no other program";
 }
 
+TEST(HostVerdict, ALoopDeviceOnABusyDiskIsNotCalledSlow) {
+    GateReport traced;
+    add_diagnosis(traced, {Cause::device, "slow", {}, "replace it", {"overwrite_p99"}, 900'000});
+    RunOutcome run =
+        run_with(20 * ms, {with_row("disk_at_work", "disk_in_use", CheckResult::warning)});
+    run.records[1].parameters = traced.parameters;
+    EXPECT_EQ(judge_run(run).summary.answer, Fitness::no) << "the trace saw the other user";
+    run.records[2].parameters.push_back({"backing_disk", std::string("sda")});
+    EXPECT_EQ(judge_run(run).summary.answer, Fitness::unknown);
+    EXPECT_THAT(host_verdict(run).headline(), HasSubstr("repeat it when the host is idle"));
+}
+
 TEST(HostVerdict, AWaiverCoversOnlyItsCheckAndNoLostData) {
     const auto with = [](RunOutcome run, std::vector<std::string> waived) {
         run.settings.waived = std::move(waived);
@@ -210,6 +222,18 @@ TEST(HostVerdict, AWaiverCoversOnlyItsCheckAndNoLostData) {
 
     RunOutcome lost{.records = {ended("direct_wal", Verdict::fail), host_results::damaged_disk(1)}};
     EXPECT_EQ(with(lost, {"direct_wal", "durable_write_file"}).waived_text(), "");
+    for (const char* gate :
+         {"power_cut", "storage_faults", "cluster_failover", "linearizability",
+          "durable_write_block", "direct_io"}) {
+        lost = run_with(ms, {ended(gate, Verdict::fail)});
+        EXPECT_EQ(with(lost, {gate}).overall().answer, Fitness::no) << gate;
+    }
+    for (const char* row : {"hardware_drive", "hardware_array", "hardware_pool"}) {
+        lost = run_with(ms, {with_row("hardware_health", row, CheckResult::fail)});
+        EXPECT_EQ(with(lost, {row}).overall().answer, Fitness::no) << row;
+    }
+    const RunOutcome no_bpf = run_with(ms, {ended("bpf_load", Verdict::fail)});
+    EXPECT_EQ(with(no_bpf, {"bpf_load"}).overall().answer, Fitness::yes);
     lost = run_with(ms);
     lost.storage.lost_below = "zram0 is a RAM disk";
     EXPECT_EQ(with(lost, {"durable_mount"}).overall().answer, Fitness::no);
