@@ -156,13 +156,13 @@ void conclude_run(
     conclude_key_trial(report);
     if (load.has_history()) {
         limit_outage(plan, complete, report, availability);
-    } else if (plan.cluster.outage_max || !plan.cluster.checks.empty()) {
-        report.warnings.push_back(fmt::format(
-            "checks and maxOutage need {}, and were skipped",
-            options.command.empty() ? "a workload that is not eventually consistent"
-                                    : "the workload"));
-        if (complete && plan.cluster.outage_max)
-            report.add(Verdict::vacuous, "maxOutage could not be applied");
+    } else if (complete && (plan.cluster.outage_max || !plan.cluster.checks.empty())) {
+        report.add(
+            Verdict::vacuous,
+            fmt::format(
+                "checks and maxOutage could not be applied {}; remove them from the scenario",
+                options.command.empty() ? "to an eventually consistent workload"
+                                        : "to a command after --"));
     }
     if (complete) {
         require_faults(

@@ -111,8 +111,11 @@ class Verdicts(Case):
                 during = outage and outage["begin_ns"] < healed["end_ns"]
                 self.assertEqual(outage["healthy"] if during else None, healthy)
 
-    def test_a_limit_without_a_workload_is_no_pass(self):
-        self.finish(self.chaos(server(":", maxOutage="1s"), ":"), 1, "could not be applied")
+    def test_a_limit_or_a_check_without_a_workload_is_no_pass(self):
+        for skipped in ({"maxOutage": "1s"}, {"checks": [{"command": ["false"]}]}):
+            self.finish(self.chaos(server(":", **skipped), ":"), 1, "verdict: vacuous",
+                        "could not be applied")
+        self.finish(self.chaos(server(":"), ":"), 0, "verdict: pass")
 
 
 main()
