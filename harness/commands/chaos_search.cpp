@@ -28,7 +28,8 @@ ChaosSearchFlags::ChaosSearchFlags(FlagSet& flags) : flags_(flags) {
         "shrink-time=DURATION", shrink_time_, "search: time for shrinking a failure; 0: none");
     flags.text(
         "longest-run=DURATION", longest_run_,
-        "search: lengthen runs up to this; default: 4 times the file's, or 1m");
+        "search: lengthen runs up to this; default: 4 times the file's, 1m, or what maxOutage "
+        "needs");
     flags.flag("keep-going", keep_going_, "search: go on after a failure, and save each symptom");
     flags.text(
         "accept=FILE", accept_, "search: known symptoms, one on each line, that do not fail it");

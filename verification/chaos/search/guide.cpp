@@ -257,9 +257,7 @@ bool Guide::append(Proposal& proposal, const Episode& episode, std::uint64_t ste
 
 // A cluster that only waits for its leader keeps any limit that is longer than the faults.
 void Guide::force_failover(Proposal& proposal, std::uint64_t step, Dice& dice) {
-    const auto kind = std::ranges::find_if(kinds_, [](const Kind& one) {
-        return one.takes_node_out() && !one.is_instant() && !one.sample.is_action();
-    });
+    const auto kind = std::ranges::find_if(kinds_, &Kind::keeps_node_away);
     if (unforced_.empty() || kind == kinds_.end()) return;
     const Plan& plan = file_.plan();
     const Pace pace = meter_.pace();

@@ -365,24 +365,34 @@ TEST_F(ChaosFeedback, EachNodeThatMayLeadStaysAwayForLongerThanMaxOutage) {
     options.jobs = 1;
     options.runner = [&](const Plan& plan, const RunOptions&) {
         const Fault& first = plan.faults.at(0);
-        if (first.kind == FaultKind::crash && plan.timings.at(0).length_ns > 30 * second)
+        if (first.kind == FaultKind::crash && plan.timings.at(0).length_ns > 90 * second)
             away.insert(first.a.at(0));
         return model_run(plan, false);
     };
-    const auto summary = [&](const std::string& status, std::uint64_t runs) {
+    const auto searched = [&](const std::string& status, std::uint64_t runs) {
         EXPECT_TRUE(write_file_atomic(
-            options.file, R"({"seed": "1", "nodes": 3, "tick": "100ms", "steps": 310, "cluster": {
-            "maxOutage": "30s", "command": ["db"], "client": {"command": ["c"], "status": )" +
+            options.file, R"({"seed": "1", "nodes": 3, "tick": "100ms", "steps": 50, "cluster": {
+            "maxOutage": "90s", "command": ["db"], "client": {"command": ["c"], "status": )" +
                               status + "}}}"));
         options.runs = runs;
         away.clear();
-        return to_text(*search(options));
+        return *search(options);
     };
-    EXPECT_THAT(summary("true", 1), Not(HasSubstr("failover is untested")));
+    const auto untested = testing::Contains(HasSubstr("failover is untested"));
+    EXPECT_EQ(searched("true", 1).verdict, Verdict::pass);
     EXPECT_EQ(away, std::set{scenario::role_leader});
-    EXPECT_THAT(summary("false", 3), Not(HasSubstr("failover is untested")));
+    EXPECT_EQ(searched("false", 3).verdict, Verdict::pass);
     EXPECT_EQ(away, (std::set{NodeId(1), NodeId(2), NodeId(3)}));
-    EXPECT_THAT(summary("false", 2), HasSubstr("failover is untested"));
+    const SearchReport too_few = searched("false", 2);
+    EXPECT_EQ(too_few.verdict, Verdict::vacuous);
+    EXPECT_THAT(too_few.reasons, untested);
+    options.time = std::chrono::nanoseconds(1);
+    EXPECT_EQ(searched("false", 1).verdict, Verdict::pass);
+    EXPECT_EQ(away.size(), 3U);
+    options.kinds = "delay";
+    const SearchReport only_delays = searched("false", 1);
+    EXPECT_EQ(only_delays.verdict, Verdict::pass);
+    EXPECT_THAT(only_delays.warnings, untested);
 }
 
 TEST_F(ChaosFeedback, ContainersRunSideBySide) {

@@ -37,6 +37,9 @@ struct Kind {
         return sample.fault.kind == FaultKind::restart || sample.fault.kind == FaultKind::clock ||
                sample.disk == DiskAction::bitrot;
     }
+    [[nodiscard]] bool keeps_node_away() const {
+        return takes_node_out() && !is_instant() && !sample.is_action();
+    }
     [[nodiscard]] bool hits_one_node() const {
         return sample.is_action() || sample.once || sample.disk == DiskAction::full;
     }

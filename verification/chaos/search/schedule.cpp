@@ -100,8 +100,13 @@ std::uint64_t ScenarioFile::extra_steps(std::uint64_t end) const {
 void ScenarioFile::allow_length(std::chrono::nanoseconds longest) {
     const Scenario& scenario = plan_.scenario;
     std::uint64_t steps = static_cast<std::uint64_t>(longest.count()) / scenario.tick_ns;
-    if (longest.count() == 0)
-        steps = std::max<std::uint64_t>(4 * scenario.steps, 60'000'000'000 / scenario.tick_ns);
+    if (longest.count() == 0) {
+        // A run must have room for a fault that outlasts maxOutage, and for the recovery from it.
+        const auto failover = 3 * plan_.cluster.outage_max.value_or(std::chrono::nanoseconds{});
+        steps = std::max<std::uint64_t>(
+            {4 * scenario.steps, 60'000'000'000 / scenario.tick_ns,
+             scenario.steps + static_cast<std::uint64_t>(failover.count()) / scenario.tick_ns});
+    }
     Item last{.fault = {.kind = FaultKind::pause, .a = {NodeId(1)}}};
     for (extra_max_ = steps - std::min(steps, scenario.steps); extra_max_ > 0; extra_max_ /= 2) {
         last.slot_end = load_steps() + extra_max_;

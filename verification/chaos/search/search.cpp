@@ -235,8 +235,13 @@ class Searcher {
         if (!unconfirmed_.empty()) return true;
         if (only_points() && points_.left() == 0) return false;
         if (only_points() && points_.has_untried_kind()) return true;
-        return has_budget() ||
-               (timed() && !checklist_.empty() && random_started_ < random_runs_min);
+        return has_budget() || (timed() && needs_overtime());
+    }
+    // The checklist precedes the random runs, and each of those can force one more failover.
+    [[nodiscard]] bool needs_overtime() const {
+        if (!checklist_.empty() && random_started_ < random_runs_min) return true;
+        return can_force_failover_ && !guide_.has_forced_failovers() &&
+               random_started_ < file_.plan().scenario.nodes;
     }
     [[nodiscard]] bool has_budget() const {
         return timed() ? has_time() : random_started_ < share();
@@ -266,7 +271,7 @@ class Searcher {
 
     void start_run() {
         const std::uint64_t first = options_.seed.value_or(file_.schedule().seed) + options_.shard;
-        const bool listed = started_ < checklist_.size() && has_time();
+        const bool listed = started_ < checklist_.size();
         Started run{.schedule = {first + started_++ * options_.shards, file_.schedule().items}};
         if (listed) {
             PROMTACT_ASSERT(random_started_ == 0);
@@ -580,12 +585,13 @@ class Searcher {
         // Beside the faults of a cluster, the requests get only a share of the runs.
         if (const std::string unreached = points_.unreached(); !unreached.empty())
             only_points() ? add(Verdict::vacuous, unreached) : warn(unreached);
-        if (started_ - random_started_ < checklist_.size())
-            warn("the time ran out before the end of the checklist; allow a longer --duration");
         if (options_.faults > 0 && !guide_.has_forced_failovers()) {
-            warn(
+            const std::string untested =
                 "not every node that may lead was kept away for longer than maxOutage, so failover "
-                "is untested; allow crashes, and more or longer runs");
+                "is untested; allow ";
+            can_force_failover_
+                ? add(Verdict::vacuous, untested + "more --runs or a longer --longest-run")
+                : warn(untested + "crashes");
         }
         if (!disturbed_)
             add(Verdict::vacuous, "no fault fired in any run; --search or --faults draws some");
@@ -607,6 +613,7 @@ class Searcher {
     std::vector<Kind> kinds_;
     TrafficPoints& points_;
     const bool listed_ = points_.listed() || std::ranges::any_of(kinds_, &Kind::listed);
+    const bool can_force_failover_ = std::ranges::any_of(kinds_, &Kind::keeps_node_away);
     std::vector<ChecklistEntry> checklist_ = checklist_for(file_, kinds_, options_);
     Guide guide_;
     Trials trials_;

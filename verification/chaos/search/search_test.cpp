@@ -229,15 +229,16 @@ TEST_F(ChaosSearch, TheChecklistTakesNoneOfTheRandomRuns) {
     EXPECT_EQ(searched(rows + "ppl").verdict, Verdict::fail);
 }
 
-TEST_F(ChaosSearch, RandomRunsFollowAChecklistThatUsedUpTheTime) {
+TEST_F(ChaosSearch, TheChecklistAndTwoRandomRunsOutlastTheTime) {
     options.checklist = true;
     options.kinds.clear();
     options.time = std::chrono::nanoseconds(1);
     const SearchReport report = searched("p");
-    EXPECT_EQ(runs, 3U);
-    EXPECT_EQ(std::ranges::count(report.runs, SearchStrategy::checklist, &SearchRun::strategy), 1);
-    EXPECT_THAT(to_text(report), HasSubstr("not covered"));
-    EXPECT_THAT(report.warnings, testing::Contains(HasSubstr("before the end of the checklist")));
+    ASSERT_GT(report.checklist.size(), 1U);
+    EXPECT_EQ(runs, report.checklist.size() + 2);
+    for (const ChecklistRow& row : report.checklist)
+        EXPECT_TRUE(row.verdict.has_value()) << row.name;
+    EXPECT_EQ(report.verdict, Verdict::pass);
     options.checklist = false;
     EXPECT_EQ(searched("p").runs.size(), 1U);
 }

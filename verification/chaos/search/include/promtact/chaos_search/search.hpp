@@ -42,7 +42,7 @@ struct SearchOptions {
     std::string text{};             // if not empty, stands for the content of `file`
     std::filesystem::path accept{}; // a file of symptoms that do not fail the search
     bool keep_going = false;        // after a failure too
-    /// How far a run may be lengthened. 0: to 4 times the file's, or to 1 minute if that is more.
+    /// How far a run may be lengthened. 0: to 4 times the file's, 1 minute or what maxOutage needs.
     std::chrono::nanoseconds longest_run{};
     /// The first runs have one basic fault each, unless `kinds` is "uniform". They do not count
     /// towards `runs`, and 2 random runs follow them even after `time`.
