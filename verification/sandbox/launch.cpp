@@ -94,6 +94,7 @@ int Launch::run_init(void* argument) {
         if (::setns(fd, 0) != 0) return setup.fail("join a namespace for", errno);
     int error = setup.options.before_exec();
     if (error == 0) error = prepare_init(setup.first_pid);
+    if (error == 0) error = protect_kernel_settings();
     if (error != 0) return setup.fail("prepare", error);
     for (int target = 0; const int fd : setup.streams)
         if (::dup2(fd, target++) < 0) return setup.fail("redirect a standard stream of", errno);

@@ -48,6 +48,22 @@ int prepare_init(const std::string& base) {
     return 0;
 }
 
+int protect_kernel_settings() {
+    const auto own_mount = [](const char* path) {
+        return ::mount(path, path, nullptr, MS_BIND | MS_REC, nullptr) == 0;
+    };
+    // This changes one mount, and not its file system. A user namespace may not drop the last 3.
+    const auto read_only = [](const char* path) {
+        constexpr auto flags = MS_BIND | MS_REMOUNT | MS_RDONLY | MS_NOSUID | MS_NODEV | MS_NOEXEC;
+        return ::mount(nullptr, path, nullptr, flags, nullptr) == 0;
+    };
+    if (!own_mount("/proc/sys/net")) return errno;
+    for (const char* path : {"/proc/sys", "/proc/irq"})
+        if (!(own_mount(path) && read_only(path)) && errno != ENOENT) return errno;
+    // A chroot may lack /sys, or have nothing mounted there.
+    return read_only("/sys") || errno == ENOENT || errno == EINVAL ? 0 : errno;
+}
+
 int exit_code_of(int status) {
     return WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
 }

@@ -55,6 +55,7 @@ int enter_sandbox(int control, int input, const std::string& pids) {
         return errno;
     }
     if (const int error = sandbox::prepare_init(pids); error != 0) return error;
+    if (const int error = sandbox::protect_kernel_settings(); error != 0) return error;
     const pid_t program = ::fork();
     if (program < 0) return errno;
     if (program > 0) ::_exit(sandbox::supervise(program, control));

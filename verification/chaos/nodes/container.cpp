@@ -106,7 +106,7 @@ void apply_container(const Container& container, sandbox::ImageDefaults& image) 
 
 int confine_container() noexcept {
     if (!containers::show_own_interfaces()) return errno;
-    for (const char* path : {"/proc/sys", "/sys", "/sys/fs/cgroup", "/dev"})
+    for (const char* path : {"/proc/sys/net", "/sys", "/sys/fs/cgroup", "/dev"})
         if (!containers::make_read_only(path) && errno != ENOENT) return errno;
     // Docker's defaults.
     constexpr std::array kept{

@@ -14,7 +14,7 @@ from typing import Any
 
 from image_fixture import (ARCHITECTURE, DIRECTORY, FILE, LINK, SYMLINK, Entry, Layout,
                            configuration, digest, fingerprint, oci, server, tar, tar_of, zstd)
-from script_fixture import Case, main, make_root
+from script_fixture import CANNOT_TUNE, Case, main, make_root
 
 
 class Directories(Case):
@@ -47,6 +47,13 @@ class Directories(Case):
         self.assertEqual(len({first[1], second[1], host}), 3)
         self.assertIn("192.0.2.3 promtact-3", first)
         self.assertEqual(fingerprint(self.root), before)
+
+    def test_no_program_can_change_the_settings_of_the_hosts_kernel(self) -> None:
+        cluster = server(CANNOT_TUNE, setup=["sh", "-ec", CANNOT_TUNE],
+                         overrides=[{"nodes": 2, "root": self.root.name}])
+        before = os.statvfs("/sys").f_flag
+        self.finish(self.chaos(cluster, CANNOT_TUNE, nodes=2), 0, "verdict: pass")
+        self.assertEqual(os.statvfs("/sys").f_flag, before)
 
     def test_a_power_cut_empties_run_and_a_crash_does_not(self) -> None:
         cluster = server("echo -n x >>/run/x; echo -n y >>{data}/disk; sync {data}/disk {data};"

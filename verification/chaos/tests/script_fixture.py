@@ -31,6 +31,11 @@ done
 """
 
 
+# A script that fails unless the network's settings are the only ones that it could change.
+CANNOT_TUNE = ("test -w /proc/sys/net/ipv4/tcp_fin_timeout; for f in /proc/sys/vm/swappiness "
+               "/sys/kernel/rcu_expedited; do test -e $f; test ! -w $f; done")
+
+
 def make_root(root: pathlib.Path, version: str, *programs: str) -> None:
     """A few of the host's programs with their libraries, and an account that the host lacks."""
     (root / "usr/bin").mkdir(parents=True)

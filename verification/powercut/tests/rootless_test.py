@@ -13,7 +13,7 @@ import tarfile
 import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / "chaos/tests"))
-from script_fixture import PROMTACT, Case, main, make_root  # noqa: E402
+from script_fixture import CANNOT_TUNE, PROMTACT, Case, main, make_root  # noqa: E402
 
 USER = 54321
 BECOME = f"setpriv --reuid {USER} --regid {USER} --clear-groups"
@@ -108,6 +108,11 @@ class Rootless(OrdinaryUser):
             words = ("-c", "c.json", "--", "sh", "-ec", "echo new >t; sync t; mv t f; " + sync)
             self.expect(self.as_user(*words), code, phrase)
             self.finish(self.start("powercut", "--out", "of-root", *words), code, phrase)
+
+    def test_root_cannot_change_the_settings_of_the_hosts_kernel(self) -> None:
+        script = "set -e; " + CANNOT_TUNE
+        self.finish(self.start("powercut", "--survives", "power-cut", "--setup", script,
+                               *store(script + "; sync {data}/$k {data}")), 0)
 
     def test_a_real_file_system_is_denied(self) -> None:
         (self.home / "p.json").write_text(

@@ -14,6 +14,9 @@ std::string pid_base();
 /// Mounts the namespace's /proc, carries a Machine's boot id over to it, and counts pids from
 /// `base`, or from 2 without CONFIG_CHECKPOINT_RESTORE. Returns 0 or an errno.
 int prepare_init(const std::string& base);
+/// Makes the host's kernel settings read-only in this mount namespace, after prepare_init().
+/// /proc/sys/net, which belongs to the network namespace, stays writable. Returns 0 or an errno.
+int protect_kernel_settings();
 /// Closes all other descriptors, reaps orphans and serves signal_all(). Returns the exit code for
 /// init once the program has ended, or the other end of the socket `control` has closed.
 int supervise(int program, int control);
