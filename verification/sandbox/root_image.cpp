@@ -42,6 +42,19 @@ std::vector<std::string> texts(const JsonValue& list) {
     return all;
 }
 
+// The first word is "NONE", "CMD" or "CMD-SHELL".
+std::vector<std::string> health_check_of(const JsonValue& config) {
+    std::vector<std::string> words = texts(member(member(config, "Healthcheck"), "Test"));
+    if (words.size() < 2) return {};
+    const bool in_shell = words[0] == "CMD-SHELL";
+    words.erase(words.begin());
+    if (!in_shell) return words;
+    std::vector<std::string> shell = texts(member(config, "Shell"));
+    if (shell.empty()) shell = {"/bin/sh", "-c"};
+    words.insert(words.begin(), shell.begin(), shell.end());
+    return words;
+}
+
 std::string host_platform() {
     const std::map<std::string, std::string> go_names{
         {"x86_64", "amd64"}, {"aarch64", "arm64"}, {"i686", "386"}, {"loongarch64", "loong64"}};
@@ -191,7 +204,8 @@ Result<Root> read_configuration(std::string_view json) {
         .arguments = oci::texts(oci::member(fields, "Cmd")),
         .user = oci::member(fields, "User").text,
         .working_directory = "/" / cleaned(oci::member(fields, "WorkingDir").text),
-        .stop_signal = oci::member(fields, "StopSignal").text};
+        .stop_signal = oci::member(fields, "StopSignal").text,
+        .health_check = oci::health_check_of(fields)};
     // ENTRYPOINT [""] removes that of the base image.
     if (image.entry_point.size() == 1 && image.entry_point[0].empty()) image.entry_point.clear();
     for (const JsonValue& volume : oci::member(fields, "Volumes").children)

@@ -35,7 +35,7 @@ void read_services(Project& project) {
     std::ranges::sort(project.services, {}, &Service::name);
 }
 
-Result<void> find_jobs(Project& project) {
+Result<void> find_jobs_and_awaited(Project& project) {
     const auto mark = [&project](const std::string& name) {
         Service* service = project.find(name);
         if (service != nullptr) service->job = true;
@@ -47,8 +47,11 @@ Result<void> find_jobs(Project& project) {
         if (!mark(name.text())) name.refuse("names no service");
     for (const Service& service : project.services) {
         for (const Setting& entry : service.source["depends_on"].members()) {
-            if (entry["condition"].peek().text == "service_completed_successfully")
-                mark(entry.peek().name);
+            Service* other = project.find(entry.peek().name);
+            if (other == nullptr) continue;
+            const std::string condition = entry["condition"].peek().text;
+            other->job |= condition == "service_completed_successfully";
+            other->awaited_healthy |= condition == "service_healthy";
         }
     }
     return {};
@@ -90,7 +93,7 @@ JsonValue cluster_of(const Project& project, const std::vector<JsonValue>& repli
 }
 
 Result<JsonValue> scenario_of(Project& project, Conversion& result) {
-    PROMTACT_TRY(find_jobs(project));
+    PROMTACT_TRY(find_jobs_and_awaited(project));
     const std::uint32_t nodes = assign_nodes(project);
     JsonValue scenario = json_object();
     if (nodes == 0 || nodes > nodes_max) {

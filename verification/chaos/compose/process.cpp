@@ -39,11 +39,18 @@ std::string without_placeholders(const std::string& text) {
     return out;
 }
 
+// Docker lets an image's check fail unnoticed unless a service waits for it.
+void use_image_health_check(Service& service) {
+    if (service.job || !service.awaited_healthy) return;
+    put(service.container, "imageHealthcheck", json_true());
+    service.has_health_check = true;
+}
+
 void add_health_check(Service& service) {
     const Setting check = service.source["healthcheck"];
     std::vector<std::string> words = check["test"].words();
-    if (check["disable"].flag() || !check) return;
-    if (words.empty()) return check.remark("the image's own HEALTHCHECK is not read; give a test");
+    if (check["disable"].flag()) return;
+    if (words.empty()) return use_image_health_check(service);
     const std::string form = words[0];
     if (form == "NONE") return;
     if (words.size() < 2 || (form != "CMD" && form != "CMD-SHELL"))
@@ -128,7 +135,7 @@ void read_dependencies(Project& project, Service& service, std::vector<Dependenc
         if (!started && wanted != "service_healthy" && wanted != "service_completed_successfully")
             condition.refuse("is no condition that Compose has");
         if (wanted == "service_healthy" && !other->has_health_check && !other->job)
-            condition.remark("the image's own HEALTHCHECK is not read; give that service a test");
+            condition.remark("that service's health check is disabled, so it is ready at once");
         if (entry["required"] && !entry["required"].flag())
             entry["required"].omit("every service must start");
         entry["restart"].omit("only Compose's own commands use it", Effect::none);

@@ -17,6 +17,7 @@ struct Service {
     bool job = false;
     bool guessed_role = false;
     bool has_health_check = false;
+    bool awaited_healthy = false;       // by a `service_healthy` condition
     bool has_clients = false;           // of a named client
     std::set<const Service*> awaited{}; // these are ready, or have finished, before it starts
     JsonValue fields = json_object();   // of its override or its job

@@ -52,8 +52,16 @@ process::Options Node::job_program(const StartupJob& job) const {
 }
 
 Result<std::string> Node::check_health(Service& service) {
-    if (!is_container() || !service.is(main_process) || settings_.container->health_check.empty())
-        return std::string();
+    if (!is_container() || !service.is(main_process)) return std::string();
+    const Container& container = *settings_.container;
+    if (container.health_check.empty() && !container.image_health_check) return std::string();
+    const Command& words =
+        container.health_check.empty() ? root_->image.health_check : container.health_check;
+    if (words.empty()) {
+        return Error{
+            Errc::invalid_argument, 0,
+            "the image of " + service.title + " has no HEALTHCHECK; give it a healthcheck"};
+    }
     ReadyCommand& attempts = service.probe.command;
     const std::string log_name = "ready-" + service.label;
     // Health checks are written to run every few seconds, and some start a JVM.
@@ -61,7 +69,7 @@ Result<std::string> Node::check_health(Service& service) {
     if (due && !start_may_block()) {
         process::Options check =
             program({}, service.settings.environment, placeholders(View::node), log_name);
-        check.argv = settings_.container->health_check;
+        check.argv = words;
         place(check);
         const auto inside = in_container(*root_, service.account, shares(), check);
         const Result<bool> passed =

@@ -95,6 +95,7 @@ std::optional<Container> SettingsReader::container(ObjectReader& owner) {
         .working_directory = fields.optional_string("workingDir"),
         .stop_signal = fields.optional_string("stopSignal"),
         .health_check = literal("healthcheck").value_or(Command{}),
+        .image_health_check = fields.optional_bool("imageHealthcheck").value_or(false),
         .retry_start = fields.optional_bool("retryStart").value_or(false)};
     const std::string restart = fields.optional_string("restart").value_or("no");
     if (restart == "always") all.restart = RestartPolicy::always;
@@ -126,7 +127,7 @@ StartupJob SettingsReader::read_job(const JsonValue& value, const JsonValue& all
     job.settings.environment = environment(fields);
     job.settings.volumes = volumes(fields);
     job.settings.container = container(fields).value_or(Container{});
-    if (!job.settings.container->health_check.empty())
+    if (!job.settings.container->health_check.empty() || job.settings.container->image_health_check)
         fields.complain("container", R"(of a job has no "healthcheck")");
     if (job.settings.container->restart != RestartPolicy::no)
         fields.complain("container", R"(of a job has no "restart"; use "retryStart")");

@@ -48,7 +48,8 @@ class Containers(Case):
             (self.project / name).chmod(0o755)
         (self.project / "scripts").chmod(0o755)
         (self.project / "state/link").symlink_to("../web.conf")
-        layout = Layout(Entrypoint=["sh", "-ec"], Cmd=["exec sleep 600"])
+        layout = Layout(Entrypoint=["sh", "-ec"], Cmd=["exec sleep 600"],
+                        Healthcheck={"Test": ["CMD-SHELL", "echo checked; [ -e /late ]"]})
         images = {"tiny:latest": [tar_of(self.home / "tiny")], "other/tiny:latest": []}
         layout.index(*[layout.image(layers, annotations={"io.containerd.image.name": name})
                        for name, layers in images.items()])
@@ -124,6 +125,17 @@ class Containers(Case):
                    "healthcheck": {"test": ["CMD", "cat", "/up"]}}
         self.run_project({"services": {"a": service}}, "true", 0)
         self.assertEqual(self.log("node-1"), texts * 2, f"seed {seed}")
+
+    def test_the_images_health_check_counts_if_a_service_waits_for_it(self):
+        late = {"image": "tiny", "command": ["sleep 1; date +%s%N; : >/late; exec sleep 600"]}
+        waits = {"image": "tiny", "depends_on": {"a": {"condition": "service_healthy"}},
+                 "command": ["date +%s%N; exec sleep 600"]}
+        logged = "until [ -s node-2.log ]; do sleep 0.05; done"
+        self.run_project({"services": {"a": late, "b": waits}}, logged, 0)
+        self.assertLess(int(self.log("node-1")[0]), int(self.log("node-2")[0]))
+        for off in ({"disable": True}, {"test": ["NONE"]}):
+            never = {"image": "tiny", "healthcheck": off}
+            self.run_project({"services": {"a": never, "b": waits}}, logged, 0)
 
     def test_what_cannot_start_is_named(self):
         waits = {"depends_on": {"a": {"condition": "service_completed_successfully"}}}

@@ -55,6 +55,11 @@ class Directories(Case):
         self.finish(self.chaos(cluster, CANNOT_TUNE, nodes=2), 0, "verdict: pass")
         self.assertEqual(os.statvfs("/sys").f_flag, before)
 
+    def test_a_missing_health_check_of_an_image_is_named(self) -> None:
+        container = {"cmd": ["sleep", "600"], "imageHealthcheck": True}
+        self.finish(self.chaos({"root": self.root.name, "container": container}, ":"), 2,
+                    "has no HEALTHCHECK")
+
     def test_a_power_cut_empties_run_and_a_crash_does_not(self) -> None:
         cluster = server("echo -n x >>/run/x; echo -n y >>{data}/disk; sync {data}/disk {data};"
                          " echo $(cat /run/x {data}/disk)", root=self.root.name)

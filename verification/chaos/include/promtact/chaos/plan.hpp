@@ -73,6 +73,7 @@ struct Container {
     std::optional<std::string> working_directory{};
     std::optional<std::string> stop_signal{};
     Command health_check{};
+    bool image_health_check = false; // the image's applies if health_check is empty
     std::vector<ContainerMount> mounts{};
     bool retry_start = false;                  // an exit during the cluster's startup is no error
     RestartPolicy restart = RestartPolicy::no; // after the cluster's startup

@@ -34,7 +34,8 @@ struct ImageDefaults {
     std::string user{};
     std::filesystem::path working_directory = "/";
     std::vector<std::string> volumes{};
-    std::string stop_signal{}; // as written: "SIGINT", "QUIT", "SIGRTMIN+3" or "2"
+    std::string stop_signal{};               // as written: "SIGINT", "QUIT", "SIGRTMIN+3" or "2"
+    std::vector<std::string> health_check{}; // a program with its arguments
 
     /// As `docker run IMAGE GIVEN...`, except that options extend a "Cmd" that is the whole
     /// command.
