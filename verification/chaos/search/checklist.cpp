@@ -197,6 +197,17 @@ ChecklistRow row_of(
     return row;
 }
 
+bool mostly_vacuous(const std::vector<SearchRun>& runs) {
+    std::int64_t excess = 0;
+    std::int64_t random_excess = 0;
+    for (const SearchRun& run : runs) {
+        const int vote = run.verdict == Verdict::vacuous ? 1 : -1;
+        excess += vote;
+        if (run.strategy != SearchStrategy::checklist) random_excess += vote;
+    }
+    return excess > 0 || random_excess > 0;
+}
+
 std::string output_text(const std::vector<std::string>& lines) {
     std::string text = lines.empty() ? "" : "the test's output ends:\n";
     constexpr std::size_t lines_max = 12;

@@ -34,5 +34,7 @@ std::string output_text(const std::vector<std::string>& lines);
 
 /// One line, without its end.
 std::string row_text(const ChecklistRow& row);
+/// Passes of the checklist do not make up for random runs that showed nothing.
+bool mostly_vacuous(const std::vector<SearchRun>& runs);
 
 } // namespace promtact::chaos

@@ -37,18 +37,6 @@ bool has_wrong_history(const Report& report) {
     return report.analysis.verdict == lin::Verdict::violation || !report.lost_writes.empty();
 }
 
-// Passes of the checklist do not make up for random runs that showed nothing.
-bool mostly_vacuous(const std::vector<SearchRun>& runs) {
-    std::int64_t excess = 0;
-    std::int64_t random_excess = 0;
-    for (const SearchRun& run : runs) {
-        const int vote = run.verdict == Verdict::vacuous ? 1 : -1;
-        excess += vote;
-        if (run.strategy != SearchStrategy::checklist) random_excess += vote;
-    }
-    return excess > 0 || random_excess > 0;
-}
-
 class Searcher {
   public:
     Searcher(

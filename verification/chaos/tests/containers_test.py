@@ -25,8 +25,8 @@ echo "$0 $HOSTNAME" $(cat /state/file /etc/web/web.conf /run/secrets/password)
 cat /state/deep/motd; stat -c '%u %a' /state/deep/motd
 for name in database shop-db-2 web_app shop_front; do getent hosts $name >/dev/null; done
 for file in /state/file /state/link /etc/web/web.conf; do echo changed >$file; done
-for file in /app/web.conf /run/secrets/password /run/promtact-scenario /proc/sys/vm/swappiness /dev \\
-  /proc/sys/net/ipv4/tcp_fin_timeout; do
+for file in /app/web.conf /run/secrets/password /run/promtact-scenario /proc/sys/vm/swappiness \\
+  /dev /proc/sys/net/ipv4/tcp_fin_timeout; do
   [ ! -w $file ] || echo "can write $file"
 done
 [ ! -e /app/out ] && [ ! -e /app/images.tar ] || echo "copied too much"
