@@ -57,8 +57,8 @@ class Directories(Case):
 
     def test_a_missing_health_check_of_an_image_is_named(self) -> None:
         container = {"cmd": ["sleep", "600"], "imageHealthcheck": True}
-        self.finish(self.chaos({"root": self.root.name, "container": container}, ":"), 2,
-                    "has no HEALTHCHECK")
+        self.finish(self.chaos({"root": self.root.name, "container": container}, ":"), 1,
+                    "verdict: error", "has no HEALTHCHECK")
 
     def test_a_power_cut_empties_run_and_a_crash_does_not(self) -> None:
         cluster = server("echo -n x >>/run/x; echo -n y >>{data}/disk; sync {data}/disk {data};"
