@@ -6,10 +6,10 @@
 
 PRESET ?= dev
 ifndef JOBS
-JOBS := $(shell tools/jobs.sh)
+JOBS := $(shell tools/build/jobs.sh)
 endif
-ifeq ($(shell tools/as_user.sh --applies && echo yes),yes)
-SHELL := tools/sudo_shell.sh
+ifeq ($(shell tools/build/as_user.sh --applies && echo yes),yes)
+SHELL := tools/build/sudo_shell.sh
 endif
 HOST ?=
 OUT ?= results/hosts
@@ -66,7 +66,7 @@ PROMTACT = build/release/bin/promtact
 PORTABLE = build/release/portable/promtact
 PORTABLE_ARM64 = build/arm64/portable/promtact
 # promtact-host has only the host gates and builds quickly. GATE may name any gate, so it needs the full program.
-RUN_GATES = $(if $(GATE),$(PROMTACT),$(if $(filter-out 0,$(HOST_ONLY)),$(PROMTACT)-host,tools/run_gates.sh $(PROMTACT)))
+RUN_GATES = $(if $(GATE),$(PROMTACT),$(if $(filter-out 0,$(HOST_ONLY)),$(PROMTACT)-host,tools/build/run_gates.sh $(PROMTACT)))
 
 .DEFAULT_GOAL := help
 .PHONY: help-all help gates test chaos release install deb portable dist build clean binary host-binary \
@@ -84,7 +84,7 @@ help:
 
 help-all: help
 	@echo
-	@$(call list_verbs,tools/maintainers.mk,22)
+	@$(call list_verbs,tools/build/maintainers.mk,22)
 
 # Lets the gates word their advice for make, and print the command that repeats this run as root.
 # It has no PEER, because that needs no root, and sudo would log the TOKEN.
@@ -104,7 +104,7 @@ gates: $(if $(GATE),binary,host-binary) ## qualify this host and record the resu
 	  code=$$?; [ $$code = 77 ] || exit $$code
 
 test: build ## build and run the quick tests (LEVEL=ci, LABEL=kind, FILTER=regex, SEEDS=n)
-	@JOBS=$(JOBS) SKIPS=$(SKIPS) tools/run_tests.sh $(TESTS) --test-dir build/$(PRESET)
+	@JOBS=$(JOBS) SKIPS=$(SKIPS) tools/build/run_tests.sh $(TESTS) --test-dir build/$(PRESET)
 	@$(foreach level,$(LEFT),echo '$(left_$(level))';)
 
 chaos: SCENARIO ?= examples/chaos/smoke.json
@@ -123,14 +123,14 @@ deb: release ## build the Debian packages promtact and promtact-dev into dist/
 	@mkdir -p dist && mv build/release/promtact*.deb dist/ && ls dist/*.deb
 
 portable: portable-binary ## build one static file and its OCI image, into dist/
-	@python3 tools/portable/package.py $(PORTABLE) dist
+	@python3 tools/release/portable/package.py $(PORTABLE) dist
 
 dist: ## build the source archive, the packages and the portable file, into dist/
-	@tools/run_dist.sh
+	@tools/release/run_dist.sh
 
 build: ## build everything with the tests, into build/dev (PRESET=name, TARGET=name)
 	@.ci/setup --for $(PACKAGES)
-	@tools/run_build.sh $(PRESET) $(if $(TARGET),--target $(TARGET))
+	@tools/build/run_build.sh $(PRESET) $(if $(TARGET),--target $(TARGET))
 
 clean: ## remove build trees and archives; results/ is never touched
 	@rm -rf build dist
@@ -144,4 +144,4 @@ host-binary:
 portable-binary:
 	@$(MAKE) --no-print-directory build PRESET=release TARGET=promtact_portable
 
-include tools/maintainers.mk
+include tools/build/maintainers.mk

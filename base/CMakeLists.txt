@@ -3,18 +3,18 @@
 include(PromtactBuildInfo)
 promtact_library(base_pure INTERFACE UNIT base)
 target_include_directories(promtact_base_pure SYSTEM INTERFACE "$<BUILD_INTERFACE:${PROMTACT_XXHASH_INCLUDE}>")
-promtact_library(base SOURCES os/atomic_file.cpp disk/block_device.cpp os/clock.cpp core/crc32c.cpp
-  disk/directory_lock.cpp
-  disk/destroy_guard.cpp disk/directory_owner.cpp disk/disk_watch.cpp os/env.cpp os/error_text.cpp disk/file_storage.cpp
+promtact_library(base SOURCES os/atomic_file.cpp host/block_device.cpp os/clock.cpp core/crc32c.cpp
+  storage/directory_lock.cpp
+  storage/destroy_guard.cpp storage/directory_owner.cpp host/disk_watch.cpp os/env.cpp os/error_text.cpp storage/file_storage.cpp
   core/histogram.cpp os/huge_pages.cpp
-  os/interrupt_guard.cpp json/json_object.cpp json/json_reader.cpp json/json_writer.cpp os/kill_point.cpp
-  disk/held_disks.cpp markup/metrics_text.cpp
-  os/list_directory.cpp os/log.cpp disk/loop_device.cpp disk/mount_table.cpp os/progress.cpp os/read_file.cpp
-  disk/scratch_file.cpp os/sha256.cpp disk/storage_directory.cpp os/sys.cpp os/terminal.cpp
-  os/log_queue.cpp os/unique_fd.cpp process/process.cpp markup/chart_axis.cpp markup/markup.cpp
-  core/base64.cpp text/seconds_text.cpp text/user_text.cpp json/json_line.cpp os/saved_failure.cpp
-  os/pass_descriptor.cpp os/private_files.cpp os/control_groups.cpp
-  os/job_limits.cpp
+  os/interrupt_guard.cpp text/json_object.cpp text/json_reader.cpp text/json_writer.cpp os/kill_point.cpp
+  storage/held_disks.cpp text/metrics_text.cpp
+  os/list_directory.cpp os/log.cpp storage/loop_device.cpp host/mount_table.cpp os/progress.cpp os/read_file.cpp
+  storage/scratch_file.cpp core/sha256.cpp storage/storage_directory.cpp os/sys.cpp os/terminal.cpp
+  os/log_queue.cpp os/unique_fd.cpp os/process.cpp text/chart_axis.cpp text/markup.cpp
+  text/base64.cpp text/seconds_text.cpp text/user_text.cpp text/json_line.cpp os/saved_failure.cpp
+  os/pass_descriptor.cpp os/private_files.cpp host/control_groups.cpp
+  host/job_limits.cpp
   host/block_counters.cpp host/kernel_text.cpp host/procfs.cpp
   DEPENDS promtact::base_pure PRIVATE fmt::fmt OpenSSL::Crypto nlohmann_json::nlohmann_json)
 if(TARGET promtact_base AND NOT PROMTACT_SANITIZE) # assembly is invisible to the sanitizers
@@ -24,9 +24,9 @@ promtact_build_info(os/build_info.cpp)
 
 # Seccomp filters and tracers. Only this library needs libseccomp.
 promtact_library(trace UNIT base/trace
-  SOURCES trace/seccomp_filter.cpp trace/system_calls.cpp trace/tracee.cpp process/clock_tracer.cpp
-          process/file_inputs.cpp process/ignored_signals.cpp process/input_tracer.cpp process/kernel_timeouts.cpp
-          process/registers.cpp process/unshifted_time.cpp process/wall_deadlines.cpp
+  SOURCES trace/seccomp_filter.cpp trace/system_calls.cpp trace/tracee.cpp trace/clock_tracer.cpp
+          trace/file_inputs.cpp trace/ignored_signals.cpp trace/input_tracer.cpp trace/kernel_timeouts.cpp
+          trace/registers.cpp trace/unshifted_time.cpp trace/wall_deadlines.cpp
   DEPENDS promtact::base PRIVATE PkgConfig::SECCOMP)
 promtact_test(trace FILES trace/trace_test.cpp DEPENDS promtact::trace)
 
@@ -51,27 +51,27 @@ promtact_script_test(Base.BuildInfoFollowsTheCheckout
   COMMAND sh base/testing/build_info_test.sh LABELS unit script base)
 
 promtact_test(base FILES core/assert_test.cpp os/atomic_file_test.cpp os/build_info_test.cpp core/bytes_test.cpp
-  core/choice_statistics_test.cpp core/choice_test.cpp os/clock_test.cpp core/crc32c_test.cpp core/disk_model_test.cpp
+  core/choice_statistics_test.cpp core/choice_test.cpp os/clock_test.cpp core/crc32c_test.cpp storage/disk_model_test.cpp
   core/durations_test.cpp os/env_test.cpp os/error_text_test.cpp core/histogram_test.cpp os/huge_pages_test.cpp
-  json/json_reader_test.cpp os/kill_point_test.cpp os/list_directory_test.cpp os/log_test.cpp core/numbers_test.cpp
+  text/json_reader_test.cpp os/kill_point_test.cpp os/list_directory_test.cpp os/log_test.cpp core/numbers_test.cpp
   os/progress_test.cpp os/read_file_test.cpp core/result_test.cpp core/scenario_test.cpp
-  os/sha256_test.cpp json/json_writer_test.cpp core/storage_test.cpp core/strong_id_test.cpp os/sys_test.cpp
+  core/sha256_test.cpp text/json_writer_test.cpp storage/storage_test.cpp core/strong_id_test.cpp os/sys_test.cpp
   core/trace_hash_test.cpp os/unique_fd_test.cpp core/units_test.cpp
-  core/text_test.cpp core/base64_test.cpp text/user_text_test.cpp json/json_line_test.cpp
+  core/text_test.cpp text/base64_test.cpp text/user_text_test.cpp text/json_line_test.cpp
   DEPENDS promtact::base promtact::build_info)
 promtact_test(base_log_queue FILES os/log_queue_test.cpp DEPENDS promtact::base)
-promtact_test(base_markup FILES markup/markup_test.cpp markup/metrics_text_test.cpp DEPENDS promtact::base)
-promtact_test(base_process FILES process/process_test.cpp os/saved_failure_test.cpp
+promtact_test(base_markup FILES text/markup_test.cpp text/metrics_text_test.cpp DEPENDS promtact::base)
+promtact_test(base_process FILES os/process_test.cpp os/saved_failure_test.cpp
   os/interrupt_guard_test.cpp DEPENDS promtact::base)
 promtact_test(base_host FILES host/block_counters_test.cpp host/kernel_text_test.cpp host/procfs_test.cpp
   DEPENDS promtact::base)
-promtact_test(base_storage FILES disk/block_device_test.cpp disk/destroy_guard_test.cpp disk/disk_watch_test.cpp
-  disk/mount_table_test.cpp disk/directory_owner_test.cpp disk/scratch_file_test.cpp disk/storage_directory_test.cpp
-  os/control_groups_test.cpp os/job_limits_test.cpp
+promtact_test(base_storage FILES host/block_device_test.cpp storage/destroy_guard_test.cpp host/disk_watch_test.cpp
+  host/mount_table_test.cpp storage/directory_owner_test.cpp storage/scratch_file_test.cpp storage/storage_directory_test.cpp
+  host/control_groups_test.cpp host/job_limits_test.cpp
   DEPENDS promtact::base)
-promtact_test(base_storage KIND kernel FILES disk/destroy_guard_kernel_test.cpp disk/loop_device_test.cpp
+promtact_test(base_storage KIND kernel FILES storage/destroy_guard_kernel_test.cpp storage/loop_device_test.cpp
   DEPENDS promtact::base)
-promtact_fuzz(base json/json_reader_fuzz.cpp DEPENDS promtact::base)
+promtact_fuzz(base text/json_reader_fuzz.cpp DEPENDS promtact::base)
 promtact_fuzz(base os/saved_failure_fuzz.cpp DEPENDS promtact::base)
 promtact_fuzz(base text/user_text_fuzz.cpp DEPENDS promtact::base)
 promtact_fuzz(base host/host_files_fuzz.cpp DEPENDS promtact::base)

@@ -27,7 +27,7 @@ if(CMAKE_SCRIPT_MODE_FILE)
       endif()
     endif()
   endif()
-  # `git archive` writes the commit into this file. Only tools/source_archive.sh adds the checksums that show an
+  # `git archive` writes the commit into this file. Only tools/release/source_archive.sh adds the checksums that show an
   # archive to be unmodified.
   if(commit STREQUAL "unknown" AND EXISTS "${SOURCE_DIR}/cmake/archive_commit.txt")
     file(STRINGS "${SOURCE_DIR}/cmake/archive_commit.txt" archived REGEX "^[0-9a-f]+$" LIMIT_COUNT 1)

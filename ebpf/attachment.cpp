@@ -7,8 +7,8 @@
 #include <bpf/libbpf.h>
 #include <linux/if_link.h>
 
-#include <promtact/base/capability_advice.hpp>
-#include <promtact/base/kill_point.hpp>
+#include <promtact/base/os/capability_advice.hpp>
+#include <promtact/base/os/kill_point.hpp>
 #include <promtact/ebpf/attachment.hpp>
 #include <promtact/ebpf/verifier_log.hpp>
 

@@ -13,8 +13,8 @@
 #include <bpf/libbpf.h>
 #include <linux/pkt_cls.h>
 
-#include <promtact/base/capability_advice.hpp>
-#include <promtact/base/kill_point.hpp>
+#include <promtact/base/os/capability_advice.hpp>
+#include <promtact/base/os/kill_point.hpp>
 #include <promtact/ebpf/fault_program.hpp>
 #include <promtact/ebpf/verifier_log.hpp>
 

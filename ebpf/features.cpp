@@ -14,7 +14,7 @@
 #include <linux/capability.h>
 #include <linux/if_link.h>
 
-#include <promtact/base/kernel_text.hpp>
+#include <promtact/base/host/kernel_text.hpp>
 #include <promtact/base/unique_fd.hpp>
 #include <promtact/ebpf/attachment.hpp>
 #include <promtact/ebpf/features.hpp>

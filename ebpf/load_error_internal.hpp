@@ -8,7 +8,7 @@
 
 #include <sys/utsname.h>
 
-#include <promtact/base/capability_advice.hpp>
+#include <promtact/base/os/capability_advice.hpp>
 #include <promtact/base/result.hpp>
 #include <promtact/ebpf/verifier_log.hpp>
 

@@ -6,7 +6,7 @@
 #include <bpf/bpf.h>
 #include <bpf/libbpf.h>
 
-#include <promtact/base/kill_point.hpp>
+#include <promtact/base/os/kill_point.hpp>
 #include <promtact/ebpf/port_program.hpp>
 
 #include "load_error_internal.hpp"

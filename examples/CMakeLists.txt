@@ -49,9 +49,9 @@ if(PROMTACT_TOOLS AND PROMTACT_KERNEL AND NOT PROMTACT_SANITIZE)
   promtact_script_test(CiJobs.MatchTheProgram LABELS unit script
     COMMAND /usr/bin/python3 -B examples/ci/jobs_test.py "$<TARGET_FILE:promtact>")
   promtact_script_test(Findings.ReproducersRunAlone LABELS unit script
-    COMMAND python3 -B verification/findings/findings_reproducers_test.py)
+    COMMAND python3 -B verification/selftest/findings/findings_reproducers_test.py)
   promtact_script_test(Findings.RocksDBReproducersBuildAndTheirControlsPass LABELS unit script
-    COMMAND python3 -B verification/findings/findings_rocksdb_test.py
+    COMMAND python3 -B verification/selftest/findings/findings_rocksdb_test.py
             findings/rocksdb/ingest.cpp findings/rocksdb/reused_manifest.cpp findings/rocksdb/set_options.cpp)
   foreach(case IN ITEMS Checker OnRocksDB OnRedis OnNats)
     promtact_script_test(KeyValue.${case} LABELS unit script COMMAND python3 -B examples/kv/kv_test.py ${case})
@@ -62,7 +62,7 @@ endif()
 function(promtact_workflow_tests label)
   foreach(case IN LISTS ARGN)
     promtact_script_test(Workflow.${case} LABELS ${label} workflow
-      COMMAND tools/workflow_test.sh ${case} "${PROJECT_BINARY_DIR}")
+      COMMAND tools/release/workflow_test.sh ${case} "${PROJECT_BINARY_DIR}")
   endforeach()
 endfunction()
 if(PROMTACT_TOOLS AND NOT PROMTACT_SANITIZE) # sanitizers exceed the time limits of gates and shrinking

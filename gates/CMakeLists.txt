@@ -7,39 +7,39 @@ add_subdirectory(framework)
 
 if(PROMTACT_KERNEL)
 
-  promtact_library(gate_stalls UNIT gates SOURCES stalls/estimate.cpp stalls/ledger.cpp stalls/metrics.cpp
-    stalls/metrics_server.cpp stalls/observer.cpp stalls/page.cpp stalls/report.cpp stalls/rules.cpp
-    stalls/gate_trace.cpp stalls/selection.cpp stalls/statistics.cpp stalls/stuck_disks.cpp stalls/watch.cpp
-    stalls/activity.cpp stalls/disk_layout.cpp stalls/http_probe.cpp stalls/outages.cpp stalls/probe_account.cpp
-    stalls/prober.cpp
+  promtact_library(gate_stalls UNIT gates SOURCES watch/estimate.cpp watch/ledger.cpp watch/metrics.cpp
+    watch/metrics_server.cpp watch/observer.cpp watch/page.cpp watch/report.cpp watch/rules.cpp
+    watch/gate_trace.cpp watch/selection.cpp watch/statistics.cpp watch/stuck_disks.cpp watch/watch.cpp
+    watch/activity.cpp watch/disk_layout.cpp watch/http_probe.cpp watch/outages.cpp watch/probe_account.cpp
+    watch/prober.cpp
     DEPENDS promtact::gates PRIVATE promtact::cli promtact::ebpf promtact::gate_peer promtact::http)
-  promtact_test(gate_stalls FILES stalls/disk_layout_test.cpp stalls/probe_test.cpp stalls/stalls_test.cpp
+  promtact_test(gate_stalls FILES watch/disk_layout_test.cpp watch/probe_test.cpp watch/stalls_test.cpp
                 DEPENDS promtact::gate_stalls)
-  promtact_fuzz(gate_stalls stalls/http_probe_fuzz.cpp DEPENDS promtact::gate_stalls)
+  promtact_fuzz(gate_stalls watch/http_probe_fuzz.cpp DEPENDS promtact::gate_stalls)
   promtact_script_test(WatchAlerts.EachFiresOnlyOnItsProblem LABELS script gate_stalls
-    COMMAND sh -c "command -v promtool || exit 77 && promtool test rules gates/stalls/alerts_test.yml")
+    COMMAND sh -c "command -v promtool || exit 77 && promtool test rules gates/watch/alerts_test.yml")
 
   # The library all gates are compiled into, and what several of them share.
   promtact_library(gate_catalog UNIT gates SOURCES "${CMAKE_CURRENT_BINARY_DIR}/catalog.cpp" DEPENDS promtact::gates)
   set(examples "${PROJECT_SOURCE_DIR}/examples")
   target_include_directories(promtact_gate_catalog PRIVATE "${CMAKE_CURRENT_SOURCE_DIR}" "${examples}")
   promtact_part(promtact_host_gates OF promtact_gate_catalog SOURCES "${CMAKE_CURRENT_BINARY_DIR}/host_catalog.cpp"
-    storage_support/direct_target.cpp storage_support/durable_write.cpp storage_support/flush_evidence.cpp
-    storage_support/guarded_path.cpp storage_support/node_storage.cpp storage_support/sync_writer.cpp
-    storage_support/append_log.cpp storage_support/checklist.cpp storage_support/pause_watch.cpp
-    storage_support/mapped_devices.cpp
-    storage_support/nvme.cpp storage_support/thin_pool.cpp storage_support/volume_room.cpp
-    storage_support/latency_timeline.cpp storage_support/timed_writes.cpp storage_support/write_timer.cpp
+    support/storage/direct_target.cpp support/storage/durable_write.cpp support/storage/flush_evidence.cpp
+    support/storage/guarded_path.cpp support/storage/node_storage.cpp support/storage/sync_writer.cpp
+    support/storage/append_log.cpp support/storage/checklist.cpp support/storage/pause_watch.cpp
+    support/storage/mapped_devices.cpp
+    support/storage/nvme.cpp support/storage/thin_pool.cpp support/storage/volume_room.cpp
+    support/storage/latency_timeline.cpp support/storage/timed_writes.cpp support/storage/write_timer.cpp
     DEPENDS promtact::ebpf promtact::gate_peer promtact::gates promtact::netns promtact::uring promtact::wal_uring
             promtact::gate_stalls promtact_chaos_network)
   target_sources(promtact_gate_catalog PRIVATE $<TARGET_OBJECTS:example_paxos>)
   add_dependencies(promtact_gate_catalog example_paxos)
-  promtact_test(gate_storage FILES storage_support/guarded_path_test.cpp storage_support/support_test.cpp
-    storage_support/modelled_disks_test.cpp
+  promtact_test(gate_storage FILES support/storage/guarded_path_test.cpp support/storage/support_test.cpp
+    support/storage/modelled_disks_test.cpp
     DEPENDS promtact::gate_catalog promtact::uring)
-  promtact_test(gate_storage KIND kernel FILES storage_support/faulty_disks_test.cpp
+  promtact_test(gate_storage KIND kernel FILES support/storage/faulty_disks_test.cpp
     DEPENDS promtact::gate_catalog promtact::powercut)
-  promtact_test(catalog FILES catalog_test.cpp DEPENDS promtact::gate_catalog)
+  promtact_test(catalog FILES catalog/catalog_test.cpp DEPENDS promtact::gate_catalog)
 
   foreach(case IN ITEMS SummaryOutsideACheckout DroppedFlushes Overlays Btrfs WithoutDirectIo TightLimits
                         ChangingAddresses TaskAndFileLimits PidsMax BusyCpu FailedCluster WithoutTlc
@@ -90,33 +90,33 @@ if(PROMTACT_KERNEL)
                 disk_at_work/report.cpp disk_at_work/workload.cpp)
   promtact_test(gate_reruns FILES disk_at_work/reruns_test.cpp DEPENDS promtact::gate_catalog)
   if(PROJECT_IS_TOP_LEVEL)
-    promtact_executable(promtact_model_disk SOURCES testing/etcd_hosts/model_disk.cpp DEPENDS PkgConfig::FUSE)
+    promtact_executable(promtact_model_disk SOURCES ../verification/selftest/etcd_hosts/model_disk.cpp DEPENDS PkgConfig::FUSE)
     promtact_script_test(WatchedHosts.Sample KERNEL LABELS kernel COMMAND python3 -B
-      gates/testing/etcd_hosts/watch_test.py $<TARGET_FILE:promtact_host> $<TARGET_FILE:promtact_model_disk>
+      verification/selftest/etcd_hosts/watch_test.py $<TARGET_FILE:promtact_host> $<TARGET_FILE:promtact_model_disk>
       Causes.test_a_slow_disk_and_a_file_name_that_is_markup Waits.test_a_full_log_pipe Waits.test_a_page_fault
       Waits.test_chosen_sleeps_are_no_stalls Requests.test_syncs_are_counted_and_timed Groups.test_a_unit_is_followed
       Names.test_the_open_of_musl Names.test_the_slow_disk_of_a_mirror)
     promtact_script_test(WatchedHosts.Probes KERNEL LABELS kernel COMMAND python3 -B
-      gates/testing/etcd_hosts/watch_probe_test.py $<TARGET_FILE:promtact_host> $<TARGET_FILE:promtact_model_disk>)
+      verification/selftest/etcd_hosts/watch_probe_test.py $<TARGET_FILE:promtact_host> $<TARGET_FILE:promtact_model_disk>)
     promtact_script_test(WatchedHosts.OpenCalls KERNEL LABELS kernel COMMAND python3 -B
-      gates/testing/etcd_hosts/watch_open_call_test.py $<TARGET_FILE:promtact_host> $<TARGET_FILE:promtact_model_disk>)
+      verification/selftest/etcd_hosts/watch_open_call_test.py $<TARGET_FILE:promtact_host> $<TARGET_FILE:promtact_model_disk>)
     promtact_script_test(ModelledHosts.Sample KERNEL LABELS kernel COMMAND python3 -B
-      gates/testing/etcd_hosts/hosts_test.py $<TARGET_FILE:promtact_host> $<TARGET_FILE:promtact_model_disk>
+      verification/selftest/etcd_hosts/hosts_test.py $<TARGET_FILE:promtact_host> $<TARGET_FILE:promtact_model_disk>
       Neighbours.test_a_resting_database_in_a_container_and_another_directory
       Neighbours.test_logs_and_its_own_output_are_no_neighbours)
     foreach(case IN ITEMS Disks SafeSizes Neighbours Volumes Profiles Limits Pauses)
       promtact_script_test(ModelledHosts.${case} KERNEL LABELS kernel COMMAND python3 -B
-        gates/testing/etcd_hosts/hosts_test.py $<TARGET_FILE:promtact_host> $<TARGET_FILE:promtact_model_disk> ${case})
+        verification/selftest/etcd_hosts/hosts_test.py $<TARGET_FILE:promtact_host> $<TARGET_FILE:promtact_model_disk> ${case})
     endforeach()
     foreach(case IN ITEMS HiddenUsers QuietEtcd)
       promtact_script_test(ModelledHosts.${case} KERNEL LABELS slow COMMAND python3 -B
-        gates/testing/etcd_hosts/hosts_test.py $<TARGET_FILE:promtact_host> $<TARGET_FILE:promtact_model_disk> ${case})
+        verification/selftest/etcd_hosts/hosts_test.py $<TARGET_FILE:promtact_host> $<TARGET_FILE:promtact_model_disk> ${case})
     endforeach()
     promtact_script_test(WatchedHosts.SmallFiles KERNEL LABELS slow COMMAND python3 -B
-      gates/testing/etcd_hosts/watch_test.py $<TARGET_FILE:promtact_host> $<TARGET_FILE:promtact_model_disk> SmallFiles)
+      verification/selftest/etcd_hosts/watch_test.py $<TARGET_FILE:promtact_host> $<TARGET_FILE:promtact_model_disk> SmallFiles)
     foreach(case IN ITEMS Causes Counts Gates Groups Names Requests Waits)
       promtact_script_test(WatchedHosts.${case} KERNEL LABELS kernel COMMAND python3 -B
-        gates/testing/etcd_hosts/watch_test.py $<TARGET_FILE:promtact_host> $<TARGET_FILE:promtact_model_disk> ${case})
+        verification/selftest/etcd_hosts/watch_test.py $<TARGET_FILE:promtact_host> $<TARGET_FILE:promtact_model_disk> ${case})
     endforeach()
   endif()
 
@@ -127,11 +127,11 @@ if(PROMTACT_KERNEL)
                 DEPENDS promtact::chaos promtact::ebpf promtact::netns)
 
   # These two need a listener on a second host, and run only on request.
-  promtact_library(gate_peer UNIT gates SOURCES peer_support/carriers.cpp peer_support/listener.cpp
-    peer_support/pattern.cpp peer_support/responder.cpp peer_support/session.cpp peer_support/socket.cpp
-    peer_support/wire.cpp DEPENDS promtact::gates)
-  promtact_test(gate_peer FILES peer_support/listener_test.cpp peer_support/wire_test.cpp DEPENDS promtact::gate_peer)
-  promtact_fuzz(gate_peer peer_support/listener_fuzz.cpp DEPENDS promtact::gate_peer)
+  promtact_library(gate_peer UNIT gates SOURCES support/peer/carriers.cpp support/peer/listener.cpp
+    support/peer/pattern.cpp support/peer/responder.cpp support/peer/session.cpp support/peer/socket.cpp
+    support/peer/wire.cpp DEPENDS promtact::gates)
+  promtact_test(gate_peer FILES support/peer/listener_test.cpp support/peer/wire_test.cpp DEPENDS promtact::gate_peer)
+  promtact_fuzz(gate_peer support/peer/listener_fuzz.cpp DEPENDS promtact::gate_peer)
   promtact_gate(peer_network HOST GROUP peer
                 SOURCES peer_network/heartbeats.cpp peer_network/path.cpp peer_network/prober.cpp
                 peer_network/exchanges.cpp peer_network/reach.cpp

@@ -17,15 +17,15 @@ set(commands
     commands/mutants.cpp
     commands/verify.cpp
     commands/version.cpp
-    commands/wal.cpp
-    commands/wal_append.cpp
-    commands/wal_create.cpp
-    commands/wal_denied.cpp
-    commands/wal_directory.cpp
-    commands/wal_input.cpp
-    commands/wal_look.cpp
-    commands/wal_move.cpp
-    commands/wal_repair.cpp
+    commands/wal/wal.cpp
+    commands/wal/wal_append.cpp
+    commands/wal/wal_create.cpp
+    commands/wal/wal_denied.cpp
+    commands/wal/wal_directory.cpp
+    commands/wal/wal_input.cpp
+    commands/wal/wal_look.cpp
+    commands/wal/wal_move.cpp
+    commands/wal/wal_repair.cpp
 )
 set(links
     promtactctl
@@ -34,32 +34,32 @@ set(links
 )
 if(PROMTACT_KERNEL)
   list(APPEND commands
-       commands/bench.cpp
-       commands/bench_common.cpp
-       commands/chaos.cpp
-       commands/chaos_link.cpp
-       commands/chaos_progress.cpp
-       commands/chaos_search.cpp
-       commands/chaos_verbs.cpp
+       commands/bench/bench.cpp
+       commands/bench/bench_common.cpp
+       commands/chaos/chaos.cpp
+       commands/chaos/link.cpp
+       commands/chaos/progress.cpp
+       commands/chaos/search.cpp
+       commands/chaos/verbs.cpp
        commands/client/bench_service.cpp
-       commands/compose.cpp
-       commands/evidence.cpp
-       commands/evidence_run.cpp
-       commands/gates.cpp
-       commands/gates_checkpoint.cpp
-       commands/gates_listen.cpp
-       commands/gates_peer.cpp
-       commands/gates_plug_pull.cpp
-       commands/gates_profile.cpp
-       commands/gates_summary.cpp
-       commands/gates_repeat.cpp
-       commands/gates_text.cpp
-       commands/gates_watch.cpp
-       commands/powercut.cpp
-       commands/powercut_next.cpp
-       commands/probe.cpp
-       commands/started.cpp
-       commands/wal_bench.cpp
+       commands/chaos/compose.cpp
+       commands/evidence/evidence.cpp
+       commands/evidence/evidence_run.cpp
+       commands/gates/gates.cpp
+       commands/gates/checkpoint.cpp
+       commands/gates/listen.cpp
+       commands/gates/peer.cpp
+       commands/gates/plug_pull.cpp
+       commands/gates/profile.cpp
+       commands/gates/summary.cpp
+       commands/gates/repeat.cpp
+       commands/gates/gates_text.cpp
+       commands/gates/watch.cpp
+       commands/powercut/powercut.cpp
+       commands/powercut/next.cpp
+       commands/gates/probe.cpp
+       commands/evidence/started.cpp
+       commands/wal/wal_bench.cpp
   )
   list(APPEND links
        promtact-chaos

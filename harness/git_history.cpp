@@ -5,7 +5,7 @@
 #include <set>
 #include <sstream>
 
-#include <promtact/base/process.hpp>
+#include <promtact/base/os/process.hpp>
 
 namespace promtact::harness {
 namespace {

@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include <promtact/harness/command.hpp>
+#include <promtact/cli/command.hpp>
 
 namespace promtact::harness {
 

@@ -9,21 +9,21 @@
 #include <system_error>
 #include <vector>
 
-#include <promtact/base/process.hpp>
+#include <promtact/base/os/process.hpp>
 #include <promtact/cluster/local_cluster.hpp>
-#include <promtact/harness/command.hpp>
-#include <promtact/harness/umbrella.hpp>
+#include <promtact/cli/command.hpp>
+#include <promtact/cli/umbrella.hpp>
 #include <promtact/raft_sim/protocol.hpp>
 #include <promtact/service/main.hpp>
 #include <promtact/service_sim/protocol.hpp>
 #include <promtact/sim/sim_main.hpp>
 
-#include "commands/chaos.hpp"
+#include "commands/chaos/chaos.hpp"
 #include "commands/check.hpp"
 #include "commands/client/commands.hpp"
-#include "commands/compose.hpp"
+#include "commands/chaos/compose.hpp"
 #include "commands/mutants.hpp"
-#include "commands/powercut.hpp"
+#include "commands/powercut/powercut.hpp"
 #include "commands/verify.hpp"
 #include "linkage.hpp"
 

@@ -6,9 +6,9 @@
 #include <string>
 #include <vector>
 
-#include <promtact/gates/host_catalog.hpp>
-#include <promtact/harness/command.hpp>
-#include <promtact/harness/umbrella.hpp>
+#include <promtact/catalog/host_catalog.hpp>
+#include <promtact/cli/command.hpp>
+#include <promtact/cli/umbrella.hpp>
 
 std::span<const promtact::gates::GateEntry> promtact::gates::catalog() {
     return host_catalog();

@@ -11,7 +11,7 @@
 
 #include <linux/magic.h>
 
-#include <promtact/base/kill_point.hpp>
+#include <promtact/base/os/kill_point.hpp>
 
 #include "claim_internal.hpp"
 

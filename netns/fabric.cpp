@@ -12,8 +12,8 @@
 #include <linux/if_tun.h>
 #include <linux/rtnetlink.h>
 
-#include <promtact/base/kill_point.hpp>
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/kill_point.hpp>
+#include <promtact/base/os/read_file.hpp>
 #include <promtact/netns/fabric.hpp>
 
 #include "message_internal.hpp"

@@ -24,7 +24,7 @@
 #include <netlink/route/link/veth.h>
 #include <netlink/route/neighbour.h>
 
-#include <promtact/base/kill_point.hpp>
+#include <promtact/base/os/kill_point.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/netns/link.hpp>
 

@@ -8,8 +8,8 @@
 #include <sched.h>
 #include <sys/stat.h>
 
-#include <promtact/base/capability_advice.hpp>
-#include <promtact/base/kill_point.hpp>
+#include <promtact/base/os/capability_advice.hpp>
+#include <promtact/base/os/kill_point.hpp>
 #include <promtact/netns/namespace.hpp>
 
 namespace promtact::netns {

@@ -10,7 +10,7 @@
 #include <netlink/msg.h>
 #include <netlink/netlink.h>
 
-#include <promtact/base/capability_advice.hpp>
+#include <promtact/base/os/capability_advice.hpp>
 #include <promtact/netns/netlink_socket.hpp>
 
 namespace promtact::netns {

@@ -7,7 +7,7 @@
 #include <linux/pkt_sched.h>
 #include <linux/rtnetlink.h>
 
-#include <promtact/base/kill_point.hpp>
+#include <promtact/base/os/kill_point.hpp>
 #include <promtact/netns/shaper.hpp>
 
 #include "message_internal.hpp"

@@ -7,7 +7,7 @@
 #include <sys/mman.h>
 
 #include <promtact/base/assert.hpp>
-#include <promtact/base/huge_pages.hpp>
+#include <promtact/base/os/huge_pages.hpp>
 #include <promtact/uring/aligned_buffer.hpp>
 
 namespace promtact::uring {

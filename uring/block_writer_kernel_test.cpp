@@ -14,7 +14,7 @@
 #include <linux/falloc.h>
 
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/scratch_file.hpp>
+#include <promtact/base/storage/scratch_file.hpp>
 #include <promtact/uring/aligned_buffer.hpp>
 #include <promtact/uring/block_writer.hpp>
 #include <promtact/uring/direct_file.hpp>

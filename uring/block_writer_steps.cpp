@@ -2,7 +2,7 @@
 // Copyright the Promtact authors
 // What the writer does with each answer: the states a write passes between submission and durable.
 #include <promtact/base/assert.hpp>
-#include <promtact/base/kill_point.hpp>
+#include <promtact/base/os/kill_point.hpp>
 #include <promtact/uring/block_writer.hpp>
 
 namespace promtact::uring {

@@ -14,7 +14,7 @@
 #include <linux/fs.h>
 #include <linux/magic.h>
 
-#include <promtact/base/kill_point.hpp>
+#include <promtact/base/os/kill_point.hpp>
 #include <promtact/uring/aligned_buffer.hpp>
 #include <promtact/uring/direct_file.hpp>
 

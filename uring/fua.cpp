@@ -4,8 +4,8 @@
 
 #include <sys/stat.h>
 
-#include <promtact/base/block_folder.hpp>
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/host/block_folder.hpp>
+#include <promtact/base/os/read_file.hpp>
 #include <promtact/uring/fua.hpp>
 
 namespace promtact::uring {

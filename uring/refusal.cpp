@@ -4,7 +4,7 @@
 
 #include <sys/resource.h>
 
-#include <promtact/base/kernel_text.hpp>
+#include <promtact/base/host/kernel_text.hpp>
 #include <promtact/uring/refusal.hpp>
 
 namespace promtact::uring {

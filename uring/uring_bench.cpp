@@ -11,7 +11,7 @@
 #include <benchmark/benchmark.h>
 
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/scratch_file.hpp>
+#include <promtact/base/storage/scratch_file.hpp>
 #include <promtact/uring/block_writer.hpp>
 #include <promtact/uring/ring.hpp>
 

@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include <promtact/base/assert.hpp>
-#include <promtact/base/directory_lock.hpp>
+#include <promtact/base/storage/directory_lock.hpp>
 #include <promtact/uring/aligned_buffer.hpp>
 #include <promtact/uring/uring_storage.hpp>
 

@@ -3,7 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include <promtact/harness/flags.hpp>
+#include <promtact/cli/flags.hpp>
 
 namespace promtact::harness {
 namespace argv_test {

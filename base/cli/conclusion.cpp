@@ -8,16 +8,16 @@
 
 #include <promtact/base/assert.hpp>
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/list_directory.hpp>
-#include <promtact/base/markup.hpp>
-#include <promtact/base/private_files.hpp>
-#include <promtact/base/private_outputs.hpp>
+#include <promtact/base/os/list_directory.hpp>
+#include <promtact/base/text/markup.hpp>
+#include <promtact/base/os/private_files.hpp>
+#include <promtact/base/os/private_outputs.hpp>
 #include <promtact/base/text.hpp>
-#include <promtact/base/user_text.hpp>
-#include <promtact/harness/conclusion.hpp>
-#include <promtact/harness/long_run.hpp>
-#include <promtact/harness/outputs.hpp>
-#include <promtact/harness/word.hpp>
+#include <promtact/base/text/user_text.hpp>
+#include <promtact/cli/conclusion.hpp>
+#include <promtact/cli/long_run.hpp>
+#include <promtact/cli/outputs.hpp>
+#include <promtact/cli/word.hpp>
 
 namespace promtact::harness {
 namespace {

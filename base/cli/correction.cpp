@@ -5,9 +5,9 @@
 #include <algorithm>
 
 #include <promtact/base/json_reader.hpp>
-#include <promtact/base/list_directory.hpp>
-#include <promtact/base/process.hpp>
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/list_directory.hpp>
+#include <promtact/base/os/process.hpp>
+#include <promtact/base/os/read_file.hpp>
 
 namespace promtact::harness {
 namespace {

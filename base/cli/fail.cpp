@@ -5,8 +5,8 @@
 #include <fmt/format.h>
 
 #include <promtact/base/error_text.hpp>
-#include <promtact/harness/fail.hpp>
-#include <promtact/harness/word.hpp>
+#include <promtact/cli/fail.hpp>
+#include <promtact/cli/word.hpp>
 
 namespace promtact::harness {
 

@@ -17,10 +17,10 @@
 #include <promtact/base/assert.hpp>
 #include <promtact/base/durations.hpp>
 #include <promtact/base/numbers.hpp>
-#include <promtact/base/shell_word.hpp>
+#include <promtact/base/text/shell_word.hpp>
 #include <promtact/base/text.hpp>
-#include <promtact/harness/flags.hpp>
-#include <promtact/harness/word.hpp>
+#include <promtact/cli/flags.hpp>
+#include <promtact/cli/word.hpp>
 
 #include "correction.hpp"
 

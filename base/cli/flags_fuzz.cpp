@@ -6,8 +6,8 @@
 #include <cstdint>
 
 #include <promtact/base/assert.hpp>
-#include <promtact/harness/flags.hpp>
-#include <promtact/harness/word.hpp>
+#include <promtact/cli/flags.hpp>
+#include <promtact/cli/word.hpp>
 
 namespace {
 

@@ -21,12 +21,12 @@
 #include <promtact/base/atomic_file.hpp>
 #include <promtact/base/bytes.hpp>
 #include <promtact/base/numbers.hpp>
-#include <promtact/base/private_files.hpp>
-#include <promtact/base/private_outputs.hpp>
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/private_files.hpp>
+#include <promtact/base/os/private_outputs.hpp>
+#include <promtact/base/os/read_file.hpp>
 #include <promtact/base/trace_hash.hpp>
 #include <promtact/base/unique_fd.hpp>
-#include <promtact/harness/outputs.hpp>
+#include <promtact/cli/outputs.hpp>
 
 namespace promtact::harness {
 namespace {

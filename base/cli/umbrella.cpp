@@ -11,10 +11,10 @@
 #include <fmt/format.h>
 
 #include <promtact/base/assert.hpp>
-#include <promtact/base/env.hpp>
+#include <promtact/base/os/env.hpp>
 #include <promtact/base/error_text.hpp>
-#include <promtact/harness/umbrella.hpp>
-#include <promtact/harness/word.hpp>
+#include <promtact/cli/umbrella.hpp>
+#include <promtact/cli/word.hpp>
 
 namespace promtact::harness {
 

@@ -5,7 +5,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include <promtact/harness/umbrella.hpp>
+#include <promtact/cli/umbrella.hpp>
 
 namespace promtact::harness {
 namespace umbrella_test {

@@ -6,8 +6,8 @@
 
 #include <fmt/format.h>
 
-#include <promtact/base/user_text.hpp>
-#include <promtact/harness/word.hpp>
+#include <promtact/base/text/user_text.hpp>
+#include <promtact/cli/word.hpp>
 
 namespace promtact::harness {
 

@@ -2,7 +2,7 @@
 // Copyright the Promtact authors
 #include <gtest/gtest.h>
 
-#include <promtact/harness/word.hpp>
+#include <promtact/cli/word.hpp>
 
 namespace promtact::harness {
 namespace {

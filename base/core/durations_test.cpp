@@ -7,7 +7,7 @@
 
 #include <promtact/base/choice.h>
 #include <promtact/base/durations.hpp>
-#include <promtact/base/seconds_text.hpp>
+#include <promtact/base/text/seconds_text.hpp>
 
 namespace promtact {
 namespace {

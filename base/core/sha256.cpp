@@ -10,7 +10,7 @@
 
 #include <promtact/base/bytes.hpp>
 #include <promtact/base/sha256.hpp>
-#include <promtact/base/sys.hpp>
+#include <promtact/base/os/sys.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/base/unique_fd.hpp>
 

@@ -2,9 +2,9 @@
 // Copyright the Promtact authors
 #include <array>
 
-#include <promtact/base/block_counters.hpp>
-#include <promtact/base/kernel_text.hpp>
-#include <promtact/base/list_directory.hpp>
+#include <promtact/base/host/block_counters.hpp>
+#include <promtact/base/host/kernel_text.hpp>
+#include <promtact/base/os/list_directory.hpp>
 
 namespace promtact {
 

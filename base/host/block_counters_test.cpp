@@ -2,7 +2,7 @@
 // Copyright the Promtact authors
 #include <array>
 
-#include <promtact/base/block_counters.hpp>
+#include <promtact/base/host/block_counters.hpp>
 #include <promtact/base/choice.hpp>
 
 #include "fake_system.hpp"

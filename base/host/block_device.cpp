@@ -6,10 +6,10 @@
 #include <fcntl.h>
 #include <sys/stat.h>
 
-#include <promtact/base/block_device.hpp>
-#include <promtact/base/block_folder.hpp>
-#include <promtact/base/kernel_text.hpp>
-#include <promtact/base/list_directory.hpp>
+#include <promtact/base/host/block_device.hpp>
+#include <promtact/base/host/block_folder.hpp>
+#include <promtact/base/host/kernel_text.hpp>
+#include <promtact/base/os/list_directory.hpp>
 #include <promtact/base/unique_fd.hpp>
 
 namespace promtact {

@@ -5,7 +5,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include <promtact/base/block_device.hpp>
+#include <promtact/base/host/block_device.hpp>
 #include <promtact/base/unique_fd.hpp>
 
 #include "fake_system.hpp"

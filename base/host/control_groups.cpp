@@ -4,10 +4,10 @@
 #include <limits>
 #include <sstream>
 
-#include <promtact/base/control_groups.hpp>
-#include <promtact/base/cores.hpp>
-#include <promtact/base/kernel_text.hpp>
-#include <promtact/base/procfs.hpp>
+#include <promtact/base/host/control_groups.hpp>
+#include <promtact/base/host/cores.hpp>
+#include <promtact/base/host/kernel_text.hpp>
+#include <promtact/base/host/procfs.hpp>
 
 namespace promtact {
 namespace {

@@ -2,8 +2,8 @@
 // Copyright the Promtact authors
 #include <algorithm>
 
-#include <promtact/base/control_groups.hpp>
-#include <promtact/base/cores.hpp>
+#include <promtact/base/host/control_groups.hpp>
+#include <promtact/base/host/cores.hpp>
 
 #include "fake_system.hpp"
 

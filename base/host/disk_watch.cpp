@@ -2,10 +2,10 @@
 // Copyright the Promtact authors
 #include <algorithm>
 
-#include <promtact/base/block_counters.hpp>
-#include <promtact/base/disk_watch.hpp>
-#include <promtact/base/kernel_text.hpp>
-#include <promtact/base/list_directory.hpp>
+#include <promtact/base/host/block_counters.hpp>
+#include <promtact/base/host/disk_watch.hpp>
+#include <promtact/base/host/kernel_text.hpp>
+#include <promtact/base/os/list_directory.hpp>
 #include <promtact/base/text.hpp>
 
 namespace promtact {

@@ -2,7 +2,7 @@
 // Copyright the Promtact authors
 #include <gtest/gtest.h>
 
-#include <promtact/base/disk_watch.hpp>
+#include <promtact/base/host/disk_watch.hpp>
 
 #include "fake_system.hpp"
 

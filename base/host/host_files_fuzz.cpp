@@ -4,10 +4,10 @@
 #include <string>
 
 #include <promtact/base/assert.hpp>
-#include <promtact/base/block_counters.hpp>
-#include <promtact/base/block_folder.hpp>
-#include <promtact/base/kernel_text.hpp>
-#include <promtact/base/procfs.hpp>
+#include <promtact/base/host/block_counters.hpp>
+#include <promtact/base/host/block_folder.hpp>
+#include <promtact/base/host/kernel_text.hpp>
+#include <promtact/base/host/procfs.hpp>
 
 // Any text into the parsers of the kernel's files. What they return comes from the text, and
 // neither further lines nor a task's name change it.

@@ -6,10 +6,10 @@
 #include <sys/resource.h>
 
 #include <promtact/base/assert.hpp>
-#include <promtact/base/control_groups.hpp>
-#include <promtact/base/job_limits.hpp>
-#include <promtact/base/kernel_text.hpp>
-#include <promtact/base/list_directory.hpp>
+#include <promtact/base/host/control_groups.hpp>
+#include <promtact/base/host/job_limits.hpp>
+#include <promtact/base/host/kernel_text.hpp>
+#include <promtact/base/os/list_directory.hpp>
 
 namespace promtact {
 namespace job_limits {

@@ -4,9 +4,9 @@
 
 #include <sys/resource.h>
 
-#include <promtact/base/cores.hpp>
-#include <promtact/base/job_limits.hpp>
-#include <promtact/base/process.hpp>
+#include <promtact/base/host/cores.hpp>
+#include <promtact/base/host/job_limits.hpp>
+#include <promtact/base/os/process.hpp>
 
 #include "fake_system.hpp"
 

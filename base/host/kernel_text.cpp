@@ -8,7 +8,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-#include <promtact/base/kernel_text.hpp>
+#include <promtact/base/host/kernel_text.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/base/unique_fd.hpp>
 

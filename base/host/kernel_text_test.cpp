@@ -5,7 +5,7 @@
 #include <fcntl.h>
 
 #include <promtact/base/choice.hpp>
-#include <promtact/base/kernel_text.hpp>
+#include <promtact/base/host/kernel_text.hpp>
 #include <promtact/base/unique_fd.hpp>
 
 #include "fake_system.hpp"

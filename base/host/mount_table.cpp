@@ -4,9 +4,9 @@
 
 #include <sys/sysmacros.h>
 
-#include <promtact/base/block_folder.hpp>
-#include <promtact/base/kernel_text.hpp>
-#include <promtact/base/mount_table.hpp>
+#include <promtact/base/host/block_folder.hpp>
+#include <promtact/base/host/kernel_text.hpp>
+#include <promtact/base/host/mount_table.hpp>
 
 namespace promtact {
 namespace {

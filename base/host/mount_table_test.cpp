@@ -2,7 +2,7 @@
 // Copyright the Promtact authors
 #include <gtest/gtest.h>
 
-#include <promtact/base/mount_table.hpp>
+#include <promtact/base/host/mount_table.hpp>
 
 namespace promtact {
 namespace {

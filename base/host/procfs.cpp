@@ -3,9 +3,9 @@
 #include <array>
 #include <map>
 
-#include <promtact/base/kernel_text.hpp>
-#include <promtact/base/list_directory.hpp>
-#include <promtact/base/procfs.hpp>
+#include <promtact/base/host/kernel_text.hpp>
+#include <promtact/base/os/list_directory.hpp>
+#include <promtact/base/host/procfs.hpp>
 
 namespace promtact {
 namespace {

@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include <promtact/base/choice.hpp>
-#include <promtact/base/procfs.hpp>
+#include <promtact/base/host/procfs.hpp>
 
 #include "fake_system.hpp"
 

@@ -13,8 +13,8 @@
 
 #include <promtact/base/atomic_file.hpp>
 #include <promtact/base/bytes.hpp>
-#include <promtact/base/kill_point.hpp>
-#include <promtact/base/sys.hpp>
+#include <promtact/base/os/kill_point.hpp>
+#include <promtact/base/os/sys.hpp>
 #include <promtact/base/unique_fd.hpp>
 
 namespace promtact {

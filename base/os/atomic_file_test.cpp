@@ -16,8 +16,8 @@
 
 #include <promtact/base/atomic_file.hpp>
 #include <promtact/base/bytes.hpp>
-#include <promtact/base/kill_point.hpp>
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/kill_point.hpp>
+#include <promtact/base/os/read_file.hpp>
 #include <promtact/base/unique_fd.hpp>
 
 #include "testing/fail_nth_call.hpp"

@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include <promtact/base/assert.hpp>
-#include <promtact/base/env.hpp>
+#include <promtact/base/os/env.hpp>
 #include <promtact/base/numbers.hpp>
 
 namespace promtact {

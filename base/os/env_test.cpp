@@ -6,7 +6,7 @@
 
 #include <gtest/gtest.h>
 
-#include <promtact/base/env.hpp>
+#include <promtact/base/os/env.hpp>
 
 namespace promtact {
 namespace {

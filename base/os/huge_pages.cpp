@@ -4,7 +4,7 @@
 
 #include <sys/mman.h>
 
-#include <promtact/base/huge_pages.hpp>
+#include <promtact/base/os/huge_pages.hpp>
 
 namespace promtact {
 

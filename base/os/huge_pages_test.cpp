@@ -9,7 +9,7 @@
 
 #include <gtest/gtest.h>
 
-#include <promtact/base/huge_pages.hpp>
+#include <promtact/base/os/huge_pages.hpp>
 
 namespace promtact {
 namespace {

@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <ctime>
 
-#include <promtact/base/interrupt_guard.hpp>
+#include <promtact/base/os/interrupt_guard.hpp>
 
 namespace promtact {
 namespace interrupt_guard {

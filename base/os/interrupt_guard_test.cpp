@@ -8,7 +8,7 @@
 
 #include <gtest/gtest.h>
 
-#include <promtact/base/interrupt_guard.hpp>
+#include <promtact/base/os/interrupt_guard.hpp>
 
 namespace promtact {
 namespace interrupt_guard_test {

@@ -5,8 +5,8 @@
 
 #include <unistd.h>
 
-#include <promtact/base/env.hpp>
-#include <promtact/base/kill_point.hpp>
+#include <promtact/base/os/env.hpp>
+#include <promtact/base/os/kill_point.hpp>
 #include <promtact/base/numbers.hpp>
 
 namespace promtact {

@@ -10,7 +10,7 @@
 
 #include <gtest/gtest.h>
 
-#include <promtact/base/kill_point.hpp>
+#include <promtact/base/os/kill_point.hpp>
 
 namespace promtact {
 namespace {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <system_error>
 
-#include <promtact/base/list_directory.hpp>
+#include <promtact/base/os/list_directory.hpp>
 
 namespace promtact {
 

@@ -11,7 +11,7 @@
 #include <promtact/base/atomic_file.hpp>
 #include <promtact/base/bytes.hpp>
 #include <promtact/base/clock.hpp>
-#include <promtact/base/log.hpp>
+#include <promtact/base/os/log.hpp>
 #include <promtact/base/text.hpp>
 
 namespace promtact {

@@ -14,8 +14,8 @@
 #include <unistd.h>
 
 #include <promtact/base/clock.hpp>
-#include <promtact/base/log.hpp>
-#include <promtact/base/log_queue.hpp>
+#include <promtact/base/os/log.hpp>
+#include <promtact/base/os/log_queue.hpp>
 #include <promtact/base/unique_fd.hpp>
 
 namespace promtact {

@@ -8,8 +8,8 @@
 
 #include <gtest/gtest.h>
 
-#include <promtact/base/log.hpp>
-#include <promtact/base/log_queue.hpp>
+#include <promtact/base/os/log.hpp>
+#include <promtact/base/os/log_queue.hpp>
 #include <promtact/base/unique_fd.hpp>
 
 namespace promtact {

@@ -6,7 +6,7 @@
 
 #include <gtest/gtest.h>
 
-#include <promtact/base/log.hpp>
+#include <promtact/base/os/log.hpp>
 
 namespace promtact {
 namespace {

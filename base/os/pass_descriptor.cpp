@@ -5,7 +5,7 @@
 
 #include <sys/socket.h>
 
-#include <promtact/base/pass_descriptor.hpp>
+#include <promtact/base/os/pass_descriptor.hpp>
 
 namespace promtact {
 

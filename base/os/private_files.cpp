@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #include <promtact/base/numbers.hpp>
-#include <promtact/base/private_files.hpp>
+#include <promtact/base/os/private_files.hpp>
 #include <promtact/base/unique_fd.hpp>
 
 namespace promtact {

@@ -10,8 +10,8 @@
 
 #include <gtest/gtest.h>
 
-#include <promtact/base/process.hpp>
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/process.hpp>
+#include <promtact/base/os/read_file.hpp>
 
 #include "temporary_directory.hpp"
 

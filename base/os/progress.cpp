@@ -6,10 +6,10 @@
 #include <unistd.h>
 
 #include <promtact/base/assert.hpp>
-#include <promtact/base/env.hpp>
+#include <promtact/base/os/env.hpp>
 #include <promtact/base/numbers.hpp>
-#include <promtact/base/progress.hpp>
-#include <promtact/base/terminal.hpp>
+#include <promtact/base/os/progress.hpp>
+#include <promtact/base/os/terminal.hpp>
 
 namespace promtact {
 namespace {

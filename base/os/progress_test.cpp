@@ -12,8 +12,8 @@
 
 #include <gtest/gtest.h>
 
-#include <promtact/base/progress.hpp>
-#include <promtact/base/terminal.hpp>
+#include <promtact/base/os/progress.hpp>
+#include <promtact/base/os/terminal.hpp>
 
 namespace promtact {
 namespace {

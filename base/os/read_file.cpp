@@ -9,8 +9,8 @@
 #include <sys/stat.h>
 
 #include <promtact/base/numbers.hpp>
-#include <promtact/base/read_file.hpp>
-#include <promtact/base/sys.hpp>
+#include <promtact/base/os/read_file.hpp>
+#include <promtact/base/os/sys.hpp>
 #include <promtact/base/unique_fd.hpp>
 
 namespace promtact {

@@ -8,7 +8,7 @@
 #include <gtest/gtest.h>
 
 #include <promtact/base/atomic_file.hpp>
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/read_file.hpp>
 
 #include "testing/fail_nth_call.hpp"
 #include "testing/temporary_directory.hpp"

@@ -10,10 +10,10 @@
 #include <sys/stat.h>
 
 #include <promtact/base/atomic_file.hpp>
-#include <promtact/base/list_directory.hpp>
-#include <promtact/base/read_file.hpp>
-#include <promtact/base/saved_failure.hpp>
-#include <promtact/base/shell_word.hpp>
+#include <promtact/base/os/list_directory.hpp>
+#include <promtact/base/os/read_file.hpp>
+#include <promtact/base/os/saved_failure.hpp>
+#include <promtact/base/text/shell_word.hpp>
 
 namespace promtact {
 namespace saved_failure {

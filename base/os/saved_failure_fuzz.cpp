@@ -4,7 +4,7 @@
 #include <string>
 
 #include <promtact/base/assert.hpp>
-#include <promtact/base/saved_failure.hpp>
+#include <promtact/base/os/saved_failure.hpp>
 
 // Whatever a command says, it stays as it is while its directory has not moved.
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {

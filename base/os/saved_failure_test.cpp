@@ -6,7 +6,7 @@
 #include <gtest/gtest.h>
 
 #include <promtact/base/atomic_file.hpp>
-#include <promtact/base/saved_failure.hpp>
+#include <promtact/base/os/saved_failure.hpp>
 
 #include "temporary_directory.hpp"
 

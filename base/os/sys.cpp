@@ -7,7 +7,7 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-#include <promtact/base/sys.hpp>
+#include <promtact/base/os/sys.hpp>
 
 namespace promtact {
 

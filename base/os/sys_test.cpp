@@ -7,7 +7,7 @@
 
 #include <gtest/gtest.h>
 
-#include <promtact/base/sys.hpp>
+#include <promtact/base/os/sys.hpp>
 
 #include "testing/fail_nth_call.hpp"
 

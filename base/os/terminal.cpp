@@ -5,8 +5,8 @@
 #include <unistd.h>
 
 #include <promtact/base/assert.hpp>
-#include <promtact/base/env.hpp>
-#include <promtact/base/terminal.hpp>
+#include <promtact/base/os/env.hpp>
+#include <promtact/base/os/terminal.hpp>
 
 namespace promtact {
 namespace {

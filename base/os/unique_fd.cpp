@@ -4,7 +4,7 @@
 
 #include <unistd.h>
 
-#include <promtact/base/sys.hpp>
+#include <promtact/base/os/sys.hpp>
 #include <promtact/base/unique_fd.hpp>
 
 namespace promtact {

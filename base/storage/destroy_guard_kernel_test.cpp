@@ -17,8 +17,8 @@
 #include <linux/blkpg.h>
 #include <linux/loop.h>
 
-#include <promtact/base/destroy_guard.hpp>
-#include <promtact/base/loop_device.hpp>
+#include <promtact/base/storage/destroy_guard.hpp>
+#include <promtact/base/storage/loop_device.hpp>
 
 namespace promtact {
 namespace {

@@ -5,7 +5,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include <promtact/base/destroy_guard.hpp>
+#include <promtact/base/storage/destroy_guard.hpp>
 
 #include "fake_system.hpp"
 

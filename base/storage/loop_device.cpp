@@ -10,10 +10,10 @@
 
 #include <linux/loop.h>
 
-#include <promtact/base/kernel_text.hpp>
-#include <promtact/base/kill_point.hpp>
-#include <promtact/base/loop_device.hpp>
-#include <promtact/base/scratch_file.hpp>
+#include <promtact/base/host/kernel_text.hpp>
+#include <promtact/base/os/kill_point.hpp>
+#include <promtact/base/storage/loop_device.hpp>
+#include <promtact/base/storage/scratch_file.hpp>
 
 namespace promtact {
 namespace {

@@ -12,10 +12,10 @@
 
 #include <gtest/gtest.h>
 
-#include <promtact/base/block_counters.hpp>
-#include <promtact/base/kernel_text.hpp>
-#include <promtact/base/kill_point.hpp>
-#include <promtact/base/loop_device.hpp>
+#include <promtact/base/host/block_counters.hpp>
+#include <promtact/base/host/kernel_text.hpp>
+#include <promtact/base/os/kill_point.hpp>
+#include <promtact/base/storage/loop_device.hpp>
 
 #include "temporary_directory.hpp"
 

@@ -12,10 +12,10 @@
 
 #include <linux/magic.h>
 
-#include <promtact/base/huge_pages.hpp>
-#include <promtact/base/kill_point.hpp>
-#include <promtact/base/list_directory.hpp>
-#include <promtact/base/scratch_file.hpp>
+#include <promtact/base/os/huge_pages.hpp>
+#include <promtact/base/os/kill_point.hpp>
+#include <promtact/base/os/list_directory.hpp>
+#include <promtact/base/storage/scratch_file.hpp>
 
 namespace promtact {
 namespace {

@@ -10,8 +10,8 @@
 
 #include <gtest/gtest.h>
 
-#include <promtact/base/kill_point.hpp>
-#include <promtact/base/scratch_file.hpp>
+#include <promtact/base/os/kill_point.hpp>
+#include <promtact/base/storage/scratch_file.hpp>
 
 #include "temporary_directory.hpp"
 

@@ -12,13 +12,13 @@
 #include <unistd.h>
 
 #include <promtact/base/assert.hpp>
-#include <promtact/base/block_device.hpp>
-#include <promtact/base/block_folder.hpp>
-#include <promtact/base/directory_owner.hpp>
-#include <promtact/base/kernel_text.hpp>
-#include <promtact/base/kill_point.hpp>
-#include <promtact/base/storage_directory.hpp>
-#include <promtact/base/sys.hpp>
+#include <promtact/base/host/block_device.hpp>
+#include <promtact/base/host/block_folder.hpp>
+#include <promtact/base/storage/directory_owner.hpp>
+#include <promtact/base/host/kernel_text.hpp>
+#include <promtact/base/os/kill_point.hpp>
+#include <promtact/base/storage/storage_directory.hpp>
+#include <promtact/base/os/sys.hpp>
 
 namespace promtact {
 namespace {

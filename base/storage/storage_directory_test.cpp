@@ -16,7 +16,7 @@
 
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/file_storage.hpp>
-#include <promtact/base/storage_directory.hpp>
+#include <promtact/base/storage/storage_directory.hpp>
 
 #include "fail_nth_call.hpp"
 #include "no_direct_io.hpp"

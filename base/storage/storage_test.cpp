@@ -5,7 +5,7 @@
 
 #include <gtest/gtest.h>
 
-#include <promtact/base/split_storage.hpp>
+#include <promtact/base/storage/split_storage.hpp>
 #include <promtact/base/storage.hpp>
 
 namespace promtact {

@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include <promtact/base/sys.hpp>
+#include <promtact/base/os/sys.hpp>
 
 namespace promtact::test_support {
 

@@ -12,7 +12,7 @@
 
 #include <gtest/gtest.h>
 
-#include <promtact/base/mount_table.hpp>
+#include <promtact/base/host/mount_table.hpp>
 
 #include "temporary_directory.hpp"
 

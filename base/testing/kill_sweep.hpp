@@ -17,7 +17,7 @@
 #include <unistd.h>
 
 #include <promtact/base/assert.hpp>
-#include <promtact/base/kill_point.hpp>
+#include <promtact/base/os/kill_point.hpp>
 
 namespace promtact::testing_support {
 

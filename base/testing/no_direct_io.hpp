@@ -6,7 +6,7 @@
 
 #include <fcntl.h>
 
-#include <promtact/base/sys.hpp>
+#include <promtact/base/os/sys.hpp>
 
 namespace promtact::test_support {
 

@@ -7,7 +7,7 @@
 #include <filesystem>
 #include <string_view>
 
-#include <promtact/base/env.hpp>
+#include <promtact/base/os/env.hpp>
 
 namespace promtact::test_support {
 

@@ -11,8 +11,8 @@
 #include <promtact/base/choice.hpp>
 #include <promtact/base/counted.hpp>
 #include <promtact/base/crash_images.hpp>
-#include <promtact/base/disk_image.hpp>
-#include <promtact/base/disk_model.hpp>
+#include <promtact/base/storage/disk_image.hpp>
+#include <promtact/base/storage/disk_model.hpp>
 #include <promtact/base/errc.hpp>
 #include <promtact/base/fault.hpp>
 #include <promtact/base/history.hpp>

@@ -25,8 +25,8 @@
 
 #include <linux/fs.h>
 
-#include <promtact/base/block_counters.hpp>
-#include <promtact/base/loop_device.hpp>
+#include <promtact/base/host/block_counters.hpp>
+#include <promtact/base/storage/loop_device.hpp>
 #include <promtact/base/result.hpp>
 #include <promtact/base/unique_fd.hpp>
 

@@ -6,7 +6,7 @@
 #include <openssl/evp.h>
 
 #include <promtact/base/assert.hpp>
-#include <promtact/base/base64.hpp>
+#include <promtact/base/text/base64.hpp>
 
 namespace promtact::strings {
 

@@ -5,7 +5,7 @@
 
 #include <gtest/gtest.h>
 
-#include <promtact/base/base64.hpp>
+#include <promtact/base/text/base64.hpp>
 
 namespace promtact::strings {
 namespace {

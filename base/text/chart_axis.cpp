@@ -5,7 +5,7 @@
 #include <cstdlib>
 
 #include <promtact/base/assert.hpp>
-#include <promtact/base/chart_axis.hpp>
+#include <promtact/base/text/chart_axis.hpp>
 
 namespace promtact::markup {
 namespace {

@@ -4,7 +4,7 @@
 #include <span>
 #include <vector>
 
-#include <promtact/base/json_line.hpp>
+#include <promtact/base/text/json_line.hpp>
 #include <promtact/base/text.hpp>
 
 namespace promtact {

@@ -4,7 +4,7 @@
 #include <nlohmann/json.hpp>
 
 #include <promtact/base/assert.hpp>
-#include <promtact/base/json_writer.hpp>
+#include <promtact/base/text/json_writer.hpp>
 #include <promtact/base/text.hpp>
 
 namespace promtact {

@@ -9,7 +9,7 @@
 #include <gtest/gtest.h>
 
 #include <promtact/base/json_reader.hpp>
-#include <promtact/base/json_writer.hpp>
+#include <promtact/base/text/json_writer.hpp>
 
 namespace promtact {
 namespace {

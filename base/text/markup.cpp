@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include <promtact/base/markup.hpp>
+#include <promtact/base/text/markup.hpp>
 
 namespace promtact::markup {
 namespace {

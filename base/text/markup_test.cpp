@@ -7,8 +7,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include <promtact/base/chart_axis.hpp>
-#include <promtact/base/markup.hpp>
+#include <promtact/base/text/chart_axis.hpp>
+#include <promtact/base/text/markup.hpp>
 
 namespace promtact::markup {
 namespace markup_test {

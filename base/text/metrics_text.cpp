@@ -3,7 +3,7 @@
 //
 // Source: Prometheus documentation, "Exposition formats", text format 0.0.4
 #include <promtact/base/assert.hpp>
-#include <promtact/base/metrics_text.hpp>
+#include <promtact/base/text/metrics_text.hpp>
 
 namespace promtact {
 namespace {

@@ -2,7 +2,7 @@
 // Copyright the Promtact authors
 #include <fmt/format.h>
 
-#include <promtact/base/seconds_text.hpp>
+#include <promtact/base/text/seconds_text.hpp>
 
 namespace promtact::strings {
 

@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include <promtact/base/user_text.hpp>
+#include <promtact/base/text/user_text.hpp>
 
 namespace promtact::strings {
 

@@ -7,8 +7,8 @@
 #include <string_view>
 
 #include <promtact/base/assert.hpp>
-#include <promtact/base/json_line.hpp>
-#include <promtact/base/user_text.hpp>
+#include <promtact/base/text/json_line.hpp>
+#include <promtact/base/text/user_text.hpp>
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
     const std::string_view bytes(reinterpret_cast<const char*>(data), size);

@@ -8,7 +8,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include <promtact/base/user_text.hpp>
+#include <promtact/base/text/user_text.hpp>
 
 namespace promtact::strings {
 namespace {

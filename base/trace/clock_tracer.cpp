@@ -26,8 +26,8 @@
 
 #include <linux/futex.h>
 
-#include <promtact/base/clock_tracer.hpp>
-#include <promtact/base/shared_tracer.hpp>
+#include <promtact/trace/clock_tracer.hpp>
+#include <promtact/trace/shared_tracer.hpp>
 
 #include "forked_tracer_internal.hpp"
 #include "kernel_timeouts_internal.hpp"

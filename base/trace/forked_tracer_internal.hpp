@@ -2,7 +2,7 @@
 // Copyright the Promtact authors
 #pragma once
 
-#include <promtact/base/shared_tracer.hpp>
+#include <promtact/trace/shared_tracer.hpp>
 
 namespace promtact::process {
 

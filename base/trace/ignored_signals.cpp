@@ -21,8 +21,8 @@
 #include <unistd.h>
 
 #include <promtact/base/assert.hpp>
-#include <promtact/base/ignored_signals.hpp>
-#include <promtact/base/procfs.hpp>
+#include <promtact/trace/ignored_signals.hpp>
+#include <promtact/base/host/procfs.hpp>
 #include <promtact/base/unique_fd.hpp>
 
 #include "kernel_timeouts_internal.hpp"

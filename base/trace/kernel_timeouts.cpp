@@ -18,7 +18,7 @@
 
 #include <linux/futex.h>
 
-#include <promtact/base/procfs.hpp>
+#include <promtact/base/host/procfs.hpp>
 #include <promtact/base/unique_fd.hpp>
 
 #include "kernel_timeouts_internal.hpp"

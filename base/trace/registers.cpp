@@ -8,7 +8,7 @@
 #include <sys/user.h>
 
 #include <promtact/base/assert.hpp>
-#include <promtact/base/registers.hpp>
+#include <promtact/trace/registers.hpp>
 
 #include "tracee_internal.hpp"
 

@@ -12,8 +12,8 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-#include <promtact/base/kernel_text.hpp>
-#include <promtact/base/procfs.hpp>
+#include <promtact/base/host/kernel_text.hpp>
+#include <promtact/base/host/procfs.hpp>
 #include <promtact/base/unique_fd.hpp>
 
 namespace promtact::process {

@@ -16,7 +16,7 @@
 #include <climits>
 #include <gtest/gtest.h>
 
-#include <promtact/base/pass_descriptor.hpp>
+#include <promtact/base/os/pass_descriptor.hpp>
 #include <promtact/trace/seccomp_filter.hpp>
 #include <promtact/trace/tracee.hpp>
 

@@ -9,7 +9,7 @@
 #include <sys/syscall.h>
 #include <sys/types.h>
 
-#include <promtact/base/registers.hpp>
+#include <promtact/trace/registers.hpp>
 #include <promtact/trace/tracee.hpp>
 
 namespace promtact::process {

@@ -6,7 +6,7 @@
 
 #include <optional>
 
-#include <promtact/base/clock_tracer.hpp>
+#include <promtact/trace/clock_tracer.hpp>
 #include <promtact/trace/system_calls.hpp>
 
 #include "tracee_internal.hpp"

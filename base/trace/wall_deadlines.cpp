@@ -15,7 +15,7 @@
 #include <unistd.h>
 
 #include <promtact/base/assert.hpp>
-#include <promtact/base/list_directory.hpp>
+#include <promtact/base/os/list_directory.hpp>
 #include <promtact/base/numbers.hpp>
 #include <promtact/base/unique_fd.hpp>
 

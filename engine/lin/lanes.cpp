@@ -5,7 +5,7 @@
 #include <tuple>
 #include <vector>
 
-#include <promtact/base/markup.hpp>
+#include <promtact/base/text/markup.hpp>
 #include <promtact/lin/lanes.hpp>
 
 namespace promtact::lin {

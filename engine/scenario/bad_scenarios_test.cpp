@@ -11,8 +11,8 @@
 
 #include <gtest/gtest.h>
 
-#include <promtact/base/process.hpp>
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/process.hpp>
+#include <promtact/base/os/read_file.hpp>
 #include <promtact/scenario/read_scenario.hpp>
 
 #include "test_paths.hpp"

@@ -5,7 +5,7 @@
 #include <variant>
 
 #include <promtact/base/histogram.hpp>
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/read_file.hpp>
 #include <promtact/scenario/read_scenario.hpp>
 
 namespace promtact::scenario {

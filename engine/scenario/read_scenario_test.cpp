@@ -5,7 +5,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/read_file.hpp>
 #include <promtact/scenario/read_scenario.hpp>
 
 #include "temporary_directory.hpp"

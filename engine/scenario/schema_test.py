@@ -16,7 +16,7 @@ VALIDATOR = jsonschema.Draft202012Validator(SCHEMA)
 class Schema(unittest.TestCase):
     def test_accepts_every_shipped_scenario(self):
         VALIDATOR.check_schema(SCHEMA)
-        paths = [*ROOT.glob("examples/**/*.json"), *ROOT.glob("engine/sim/skeleton/**/*.json.in"),
+        paths = [*ROOT.glob("examples/**/*.json"), *ROOT.glob("harness/templates/**/*.json.in"),
                  *ROOT.glob("verification/chaos/plan/corpus/chaos_fuzz/*.json")]
         checked = 0
         for path in paths:

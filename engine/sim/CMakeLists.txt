@@ -44,7 +44,7 @@ foreach(file IN LISTS package_files)
   file(READ "${packages}/${file}" text)
   string(APPEND PROMTACT_PACKAGE_ROWS "        PackageFile{\"${file}\", R\"promtact(${text})promtact\"},\n")
 endforeach()
-file(READ viewer/viewer.html PROMTACT_VIEWER_PAGE)
+file(READ report/viewer.html PROMTACT_VIEWER_PAGE)
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/viewer/viewer.html")
 set(embedded)
 foreach(pair IN ITEMS skeleton_files:PROMTACT_SKELETON_ROWS package_files:PROMTACT_PACKAGE_ROWS
@@ -59,35 +59,35 @@ foreach(pair IN ITEMS skeleton_files:PROMTACT_SKELETON_ROWS package_files:PROMTA
 endforeach()
 
 promtact_library(sim_main UNIT engine/sim SOURCES
-  commands/command_common.cpp commands/exhaustive.cpp commands/new.cpp commands/replay.cpp commands/search_text.cpp
-  commands/shrink.cpp commands/simpler_scenario.cpp commands/simulate.cpp
-  commands/small_case.cpp commands/smallest_failure.cpp commands/sweep.cpp commands/sweep_flags.cpp
-  commands/sweep_text.cpp case_edits.cpp check_scenario.cpp clients.cpp event_log.cpp guide.cpp heap_shuffle.cpp
-  operations.cpp processes.cpp recording.cpp report.cpp run.cpp search.cpp search_bounds.cpp search_file.cpp shrink.cpp
-  shrink_near.cpp sim_main.cpp skeleton.cpp step_watch.cpp story.cpp strategy.cpp sweep.cpp sweep_file.cpp
-  sweep_worker.cpp twin.cpp viewer.cpp ${embedded}
-  aim.cpp commands/captured.cpp commands/regress.cpp commands/shard.cpp node/cluster.cpp node/files.cpp node/host.cpp
-  crash.cpp crash_handler.cpp crash_probe.cpp disk_recorder.cpp history_report.cpp timeline.cpp
-  coverage.cpp host_inputs.cpp liveness_premise.cpp node/invariants.cpp node/fiber.cpp node/read_coverage.cpp
-  node/disk.cpp node/later_answers.cpp node/outcomes.cpp node/progress.cpp slow_network.cpp active_time.cpp
-  overtime.cpp
-  program/convergence.cpp program/eventual_workloads.cpp program/members.cpp
-  program/observed.cpp program/operator.cpp program/oversight.cpp program/own_workload.cpp program/quiet.cpp
-  link_order.cpp request_plan.cpp trail.cpp relevance.cpp suspects.cpp
-  call_log.cpp model_report.cpp node/calls.cpp workloads.cpp workloads_json.cpp folds.cpp idle_gaps.cpp
+  commands/command_common.cpp commands/exhaustive.cpp ../../harness/commands/new.cpp commands/replay.cpp commands/search_text.cpp
+  commands/shrink.cpp shrink/simpler_scenario.cpp commands/simulate.cpp
+  shrink/small_case.cpp shrink/smallest_failure.cpp commands/sweep.cpp commands/sweep_flags.cpp
+  commands/sweep_text.cpp shrink/case_edits.cpp run/check_scenario.cpp run/clients.cpp run/event_log.cpp sweep/guide.cpp determinism/heap_shuffle.cpp
+  run/operations.cpp run/processes.cpp run/recording.cpp report/report.cpp run/run.cpp exhaustive/search.cpp exhaustive/search_bounds.cpp exhaustive/search_file.cpp shrink/shrink.cpp
+  shrink/shrink_near.cpp commands/sim_main.cpp ../../harness/templates/skeleton.cpp run/step_watch.cpp report/story.cpp sweep/strategy.cpp sweep/sweep.cpp sweep/sweep_file.cpp
+  sweep/sweep_worker.cpp determinism/twin.cpp report/viewer.cpp ${embedded}
+  run/aim.cpp commands/captured.cpp commands/regress.cpp commands/shard.cpp node/cluster.cpp node/files.cpp node/host.cpp
+  run/crash.cpp run/crash_handler.cpp run/crash_probe.cpp run/disk_recorder.cpp report/history_report.cpp report/timeline.cpp
+  sweep/coverage.cpp determinism/host_inputs.cpp shrink/liveness_premise.cpp node/invariants.cpp node/fiber.cpp node/read_coverage.cpp
+  node/disk.cpp node/later_answers.cpp node/outcomes.cpp node/progress.cpp sweep/slow_network.cpp run/active_time.cpp
+  sweep/undecided_seeds.cpp
+  supervisor/convergence.cpp supervisor/eventual_workloads.cpp supervisor/members.cpp
+  supervisor/observed.cpp supervisor/operator.cpp supervisor/supervisor.cpp program/own_workload.cpp supervisor/quiet.cpp
+  run/link_order.cpp shrink/request_plan.cpp report/trail.cpp report/relevance.cpp report/suspects.cpp
+  run/call_log.cpp report/model_report.cpp node/calls.cpp run/workloads.cpp run/workloads_json.cpp report/folds.cpp shrink/idle_gaps.cpp
   commands/sweep_ending.cpp commands/program_arguments.cpp program/child.cpp program/node.cpp program/protocol.cpp
   program/audit.cpp program/failure_text.cpp program/plain_json.cpp program/run.cpp program/wire.cpp
-  program/audit_cache.cpp commands/build_identity.cpp commands/case_cache.cpp commands/miniatures.cpp
-  failure_groups.cpp stall.cpp program/kills.cpp program/packages.cpp program/confinement.cpp
+  program/audit_cache.cpp commands/build_identity.cpp commands/case_cache.cpp shrink/scaled_scenarios.cpp
+  sweep/failure_groups.cpp report/stall.cpp supervisor/kills.cpp program/packages.cpp program/confinement.cpp
   program/escapes.cpp node/directory_tree.cpp
-  final_reads.cpp mixed_faults.cpp commands/needed_faults.cpp node/reports.cpp node/server.cpp
-  program/modules.cpp program/oversight_session.cpp
+  run/final_reads.cpp sweep/mixed_faults.cpp shrink/needed_faults.cpp node/reports.cpp node/server.cpp
+  program/modules.cpp supervisor/session.cpp
   DEPENDS promtact::cli promtact::consistency promtact::engine promtact::lin promtact::scenario promtact::trace
   PRIVATE fmt::fmt)
 if(TARGET promtact_sim_main)
   target_include_directories(promtact_sim_main PRIVATE "${CMAKE_CURRENT_SOURCE_DIR}")
   # It defines functions of the C library.
-  set_source_files_properties(host_inputs.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+  set_source_files_properties(determinism/host_inputs.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
   # An edit of the packages compiles only this file.
   set_source_files_properties("${CMAKE_CURRENT_BINARY_DIR}/package_files.cpp" PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
   promtact_library(sim_libc UNIT engine/sim SOURCES node/libc.cpp DEPENDS promtact::sim_main)
@@ -101,26 +101,26 @@ if(TARGET promtact_sim_main)
   endif()
   promtact_bench(sim_node FILES node/ring_bench.cpp DEPENDS promtact::sim_main)
 endif()
-promtact_test(sim FILES clients_test.cpp guide_test.cpp recording_test.cpp search_commands_test.cpp
-  search_test.cpp shrink_test.cpp skeleton_test.cpp strategy_test.cpp twin_test.cpp
+promtact_test(sim FILES run/clients_test.cpp sweep/guide_test.cpp run/recording_test.cpp exhaustive/search_commands_test.cpp
+  exhaustive/search_test.cpp shrink/shrink_test.cpp ../../harness/templates/skeleton_test.cpp sweep/strategy_test.cpp determinism/twin_test.cpp
   DEPENDS promtact::sim_main example_paxos)
-promtact_test(sim KIND slow FILES commands_test.cpp failure_test.cpp sweep_test.cpp
+promtact_test(sim KIND slow FILES commands/commands_test.cpp commands/failure_test.cpp sweep/sweep_test.cpp
   DEPENDS promtact::sim_main example_paxos)
 promtact_test(sim_node FILES node/node_test.cpp node/coverage_test.cpp node/async_test.cpp node/progress_test.cpp
-  node/timed_failure_test.cpp link_order_test.cpp slow_network_test.cpp
+  node/timed_failure_test.cpp run/link_order_test.cpp sweep/slow_network_test.cpp
   DEPENDS promtact::sim_main)
-promtact_test(sim_models FILES model_test.cpp readable_test.cpp DEPENDS promtact::sim_main)
+promtact_test(sim_models FILES run/model_test.cpp report/readable_test.cpp DEPENDS promtact::sim_main)
 promtact_test(sim_connections FILES node/connected_node_test.cpp node/encoding_test.cpp DEPENDS promtact::sim_main)
 if(PROMTACT_TOOLS AND NOT PROMTACT_SANITIZE)
   foreach(suite IN ITEMS Launchers OpenMpi)
     promtact_script_test(Shards.${suite} LABELS unit script sim
-      COMMAND python3 engine/sim/shard_test.py "$<TARGET_FILE:promtact>" ${suite})
+      COMMAND python3 engine/sim/sweep/shard_test.py "$<TARGET_FILE:promtact>" ${suite})
   endforeach()
   promtact_script_test(Tutorial.ItsCommandsWork LABELS consumer slow TIMEOUT 900
-    COMMAND python3 engine/sim/tutorial_test.py "${PROJECT_BINARY_DIR}")
+    COMMAND python3 engine/sim/commands/tutorial_test.py "${PROJECT_BINARY_DIR}")
   if(PROMTACT_KERNEL)
     promtact_script_test(Tutorial.ARealClusterConfirmsItsBug KERNEL LABELS slow kernel chaos TIMEOUT 900
-      COMMAND python3 engine/sim/tutorial_test.py "${PROJECT_BINARY_DIR}" chaos)
+      COMMAND python3 engine/sim/commands/tutorial_test.py "${PROJECT_BINARY_DIR}" chaos)
   endif()
 endif()
 promtact_test(sim_program FILES program/wire_test.cpp program/build_identity_test.cpp DEPENDS promtact::sim_main)
@@ -139,14 +139,14 @@ if(PROMTACT_TOOLS AND NOT PROMTACT_SANITIZE)
   endforeach()
   foreach(language IN ITEMS Rust JavaScript)
     promtact_script_test(NodeTemplate.${language} LABELS unit script sim TIMEOUT 900
-      COMMAND python3 engine/sim/skeleton/templates_test.py "$<TARGET_FILE:promtact>"
+      COMMAND python3 harness/templates/templates_test.py "$<TARGET_FILE:promtact>"
               "${CMAKE_CURRENT_BINARY_DIR}/cargo" ${language})
   endforeach()
   foreach(runtime IN ITEMS Asyncio NodeJs)
     promtact_script_test(NodeRuntime.${runtime} LABELS unit script sim TIMEOUT 900
-      COMMAND python3 engine/sim/skeleton/runtimes_test.py "$<TARGET_FILE:promtact>" ${runtime})
+      COMMAND python3 harness/templates/runtimes_test.py "$<TARGET_FILE:promtact>" ${runtime})
     promtact_script_test(NodeIsolation.${runtime} LABELS unit script sim TIMEOUT 900
-      COMMAND python3 -B engine/sim/skeleton/isolation_test.py "$<TARGET_FILE:promtact>" ${runtime})
+      COMMAND python3 -B harness/templates/isolation_test.py "$<TARGET_FILE:promtact>" ${runtime})
   endforeach()
   foreach(suite IN ITEMS Flapping Wedged AddedFaults)
     promtact_script_test(NodeProgram.${suite} LABELS unit script sim TIMEOUT 900
@@ -158,11 +158,11 @@ if(PROMTACT_TOOLS AND NOT PROMTACT_SANITIZE)
             Wedged.test_one_that_is_in_flight_at_the_end_is_followed)
   foreach(suite IN ITEMS Operations Membership Eventually Convergence OwnWorkload RepeatedReplies)
     promtact_script_test(NodeProgram.${suite} LABELS unit script sim TIMEOUT 900
-      COMMAND python3 -B engine/sim/program/oversight_test.py "$<TARGET_FILE:promtact>" ${suite})
+      COMMAND python3 -B engine/sim/program/supervisor_test.py "$<TARGET_FILE:promtact>" ${suite})
   endforeach()
 endif()
-promtact_test(sim_explain FILES explain_test.cpp suspects_test.cpp DEPENDS promtact::sim_main)
-promtact_fuzz(sim recording_fuzz.cpp DEPENDS promtact::sim_main)
+promtact_test(sim_explain FILES report/explain_test.cpp report/suspects_test.cpp DEPENDS promtact::sim_main)
+promtact_fuzz(sim run/recording_fuzz.cpp DEPENDS promtact::sim_main)
 if(TARGET promtact_sim_main AND PROMTACT_TESTS)
   add_executable(sim_node_fixture testing/node_fixture.cpp)
   promtact_test_settings(sim_node_fixture)

@@ -11,7 +11,7 @@
 #include <promtact/service/backup.hpp>
 
 #include "scalar_internal.hpp"
-#include "storage_support/node_storage_internal.hpp"
+#include "support/storage/node_storage_internal.hpp"
 
 namespace promtact::gates {
 namespace {

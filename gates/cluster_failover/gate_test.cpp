@@ -5,11 +5,11 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include <promtact/base/sys.hpp>
+#include <promtact/base/os/sys.hpp>
 #include <promtact/cluster/local_cluster.hpp>
 
 #include "cluster_failover/gate.hpp"
-#include "storage_support/node_storage_internal.hpp"
+#include "support/storage/node_storage_internal.hpp"
 #include "test_paths.hpp"
 #include "testing/gate_suite.hpp"
 

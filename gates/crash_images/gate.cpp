@@ -7,7 +7,7 @@
 #include <unordered_set>
 
 #include <promtact/wal/fault_storage.hpp>
-#include <promtact/wal/testing/crash_harness.hpp>
+#include <promtact/crash_harness/crash_harness.hpp>
 
 namespace promtact::gates {
 namespace {

@@ -15,8 +15,8 @@
 #include <promtact/uring/block_writer.hpp>
 #include <promtact/uring/direct_file.hpp>
 
-#include "storage_support/direct_target_internal.hpp"
-#include "storage_support/sync_writer_internal.hpp"
+#include "support/storage/direct_target_internal.hpp"
+#include "support/storage/sync_writer_internal.hpp"
 
 namespace promtact::gates {
 namespace {

@@ -3,7 +3,7 @@
 #include <gmock/gmock.h>
 
 #include "direct_io/gate.hpp"
-#include "storage_support/storage_gate_test_internal.hpp"
+#include "support/storage/storage_gate_test_internal.hpp"
 
 namespace promtact::gates {
 namespace {

@@ -17,8 +17,8 @@
 #include <promtact/wal/log.hpp>
 #include <promtact/wal/scan.hpp>
 
-#include "storage_support/direct_target_internal.hpp"
-#include "storage_support/guarded_path_internal.hpp"
+#include "support/storage/direct_target_internal.hpp"
+#include "support/storage/guarded_path_internal.hpp"
 
 namespace promtact::gates {
 namespace {

@@ -10,7 +10,7 @@
 
 #include <promtact/base/clock.hpp>
 #include <promtact/base/error_text.hpp>
-#include <promtact/gates/bulk_io.hpp>
+#include <promtact/catalog/bulk_io.hpp>
 #include <promtact/gates/format.hpp>
 #include <promtact/gates/storage_stack.hpp>
 
@@ -18,12 +18,12 @@
 #include "disk_at_work/report_internal.hpp"
 #include "disk_at_work/rules_internal.hpp"
 #include "framework/host/disk_users_internal.hpp"
-#include "framework/record/snapshot_check_internal.hpp"
-#include "stalls/gate_trace_internal.hpp"
-#include "storage_support/checklist_internal.hpp"
-#include "storage_support/direct_target_internal.hpp"
-#include "storage_support/thin_pool_internal.hpp"
-#include "storage_support/volume_room_internal.hpp"
+#include "framework/verdict/snapshot_check_internal.hpp"
+#include "watch/gate_trace_internal.hpp"
+#include "support/storage/checklist_internal.hpp"
+#include "support/storage/direct_target_internal.hpp"
+#include "support/storage/thin_pool_internal.hpp"
+#include "support/storage/volume_room_internal.hpp"
 
 namespace promtact::gates {
 namespace disk_at_work {

@@ -5,14 +5,14 @@
 
 #include <gmock/gmock.h>
 
-#include <promtact/gates/bulk_io.hpp>
+#include <promtact/catalog/bulk_io.hpp>
 
 #include "disk_at_work/gate.hpp"
 #include "disk_at_work/ramp_internal.hpp"
 #include "disk_at_work/rules_internal.hpp"
-#include "framework/record/snapshot_check_internal.hpp"
-#include "storage_support/checklist_internal.hpp"
-#include "storage_support/storage_gate_test_internal.hpp"
+#include "framework/verdict/snapshot_check_internal.hpp"
+#include "support/storage/checklist_internal.hpp"
+#include "support/storage/storage_gate_test_internal.hpp"
 
 namespace promtact::gates::disk_at_work {
 namespace {

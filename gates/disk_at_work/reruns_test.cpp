@@ -8,13 +8,13 @@
 #include <gmock/gmock.h>
 
 #include <promtact/base/durations.hpp>
-#include <promtact/gates/bulk_io.hpp>
+#include <promtact/catalog/bulk_io.hpp>
 #include <promtact/gates/runner.hpp>
 
 #include "disk_at_work/ramp_internal.hpp"
 #include "disk_at_work/report_internal.hpp"
-#include "framework/record/snapshot_check_internal.hpp"
-#include "storage_support/checklist_internal.hpp"
+#include "framework/verdict/snapshot_check_internal.hpp"
+#include "support/storage/checklist_internal.hpp"
 #include "testing/host_results_internal.hpp"
 
 namespace promtact::gates::disk_at_work {

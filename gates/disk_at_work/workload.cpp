@@ -15,15 +15,15 @@
 #include <promtact/base/bytes.hpp>
 #include <promtact/base/clock.hpp>
 #include <promtact/base/file_storage.hpp>
-#include <promtact/gates/bulk_io.hpp>
+#include <promtact/catalog/bulk_io.hpp>
 #include <promtact/uring/direct_file.hpp>
 
 #include "disk_at_work/ramp_internal.hpp"
 #include "disk_at_work/workload_internal.hpp"
-#include "storage_support/append_log_internal.hpp"
-#include "storage_support/checklist_internal.hpp"
-#include "storage_support/direct_target_internal.hpp"
-#include "storage_support/pause_watch_internal.hpp"
+#include "support/storage/append_log_internal.hpp"
+#include "support/storage/checklist_internal.hpp"
+#include "support/storage/direct_target_internal.hpp"
+#include "support/storage/pause_watch_internal.hpp"
 
 namespace promtact::gates::disk_at_work {
 namespace {

@@ -13,7 +13,7 @@
 #include <optional>
 #include <vector>
 
-#include <promtact/base/scratch_file.hpp>
+#include <promtact/base/storage/scratch_file.hpp>
 #include <promtact/gates/gate.hpp>
 
 namespace promtact::gates::disk_at_work {

@@ -8,11 +8,11 @@
 #include <fcntl.h>
 #include <sys/stat.h>
 
-#include <promtact/base/destroy_guard.hpp>
-#include <promtact/base/loop_device.hpp>
+#include <promtact/base/storage/destroy_guard.hpp>
+#include <promtact/base/storage/loop_device.hpp>
 
-#include "storage_support/direct_target_internal.hpp"
-#include "storage_support/durable_write_internal.hpp"
+#include "support/storage/direct_target_internal.hpp"
+#include "support/storage/durable_write_internal.hpp"
 
 namespace promtact::gates {
 namespace {

@@ -2,10 +2,10 @@
 // Copyright the Promtact authors
 #include <gmock/gmock.h>
 
-#include <promtact/base/loop_device.hpp>
+#include <promtact/base/storage/loop_device.hpp>
 
 #include "durable_write_block/gate.hpp"
-#include "storage_support/storage_gate_test_internal.hpp"
+#include "support/storage/storage_gate_test_internal.hpp"
 
 namespace promtact::gates {
 namespace {

@@ -7,9 +7,9 @@
 #include <promtact/gates/storage_stack.hpp>
 #include <promtact/gates/synced_file.hpp>
 
-#include "framework/record/unseen_flushes_internal.hpp"
-#include "storage_support/direct_target_internal.hpp"
-#include "storage_support/durable_write_internal.hpp"
+#include "framework/verdict/unseen_flushes_internal.hpp"
+#include "support/storage/direct_target_internal.hpp"
+#include "support/storage/durable_write_internal.hpp"
 
 namespace promtact::gates {
 namespace {

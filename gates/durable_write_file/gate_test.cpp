@@ -6,7 +6,7 @@
 
 #include "confined.hpp"
 #include "durable_write_file/gate.hpp"
-#include "storage_support/storage_gate_test_internal.hpp"
+#include "support/storage/storage_gate_test_internal.hpp"
 
 namespace promtact::gates {
 namespace {

@@ -9,7 +9,7 @@
 #include <string_view>
 #include <vector>
 
-#include <promtact/gates/fleet.hpp>
+#include <promtact/fleet/fleet.hpp>
 
 namespace promtact::gates::fleet {
 

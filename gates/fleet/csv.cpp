@@ -5,7 +5,7 @@
 #include <algorithm>
 
 #include <promtact/base/text.hpp>
-#include <promtact/gates/fleet.hpp>
+#include <promtact/fleet/fleet.hpp>
 
 #include "cells_internal.hpp"
 

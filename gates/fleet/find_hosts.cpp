@@ -8,12 +8,12 @@
 #include <system_error>
 
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/list_directory.hpp>
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/list_directory.hpp>
+#include <promtact/base/os/read_file.hpp>
 #include <promtact/base/text.hpp>
-#include <promtact/base/user_text.hpp>
+#include <promtact/base/text/user_text.hpp>
 #include <promtact/gates/campaign.hpp>
-#include <promtact/gates/fleet.hpp>
+#include <promtact/fleet/fleet.hpp>
 
 namespace promtact::gates {
 namespace fleet_find {

@@ -5,7 +5,7 @@
 // goes through every format.
 #include <algorithm>
 
-#include <promtact/gates/fleet.hpp>
+#include <promtact/fleet/fleet.hpp>
 #include <promtact/gates/runner.hpp>
 
 namespace promtact::gates {

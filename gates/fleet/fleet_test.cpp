@@ -12,9 +12,9 @@
 #include <promtact/base/choice.h>
 #include <promtact/base/clock.hpp>
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/read_file.hpp>
 #include <promtact/gates/campaign.hpp>
-#include <promtact/gates/fleet.hpp>
+#include <promtact/fleet/fleet.hpp>
 #include <promtact/gates/standing.hpp>
 
 #include "testing/host_results_internal.hpp"

@@ -5,7 +5,7 @@
 #include <set>
 #include <system_error>
 
-#include <promtact/base/markup.hpp>
+#include <promtact/base/text/markup.hpp>
 #include <promtact/base/text.hpp>
 
 #include "cells_internal.hpp"

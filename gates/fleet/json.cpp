@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include <promtact/gates/fleet.hpp>
+#include <promtact/fleet/fleet.hpp>
 
 #include "cells_internal.hpp"
 

@@ -9,7 +9,7 @@
 #include <promtact/base/clock.hpp>
 #include <promtact/gates/accepted.hpp>
 #include <promtact/gates/evidence.hpp>
-#include <promtact/gates/fleet.hpp>
+#include <promtact/fleet/fleet.hpp>
 #include <promtact/gates/standing.hpp>
 #include <promtact/gates/storage_stack.hpp>
 

@@ -4,7 +4,7 @@
 // Hosts and paths that differ from the rest. An outlier changes no verdict.
 #pragma once
 
-#include <promtact/gates/fleet.hpp>
+#include <promtact/fleet/fleet.hpp>
 
 namespace promtact::gates::fleet {
 

@@ -5,8 +5,8 @@
 #include <map>
 
 #include <promtact/base/clock.hpp>
-#include <promtact/base/metrics_text.hpp>
-#include <promtact/gates/fleet.hpp>
+#include <promtact/base/text/metrics_text.hpp>
+#include <promtact/fleet/fleet.hpp>
 
 namespace promtact::gates {
 namespace fleet_gauges {

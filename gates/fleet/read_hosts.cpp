@@ -8,9 +8,9 @@
 #include <thread>
 
 #include <promtact/base/clock.hpp>
-#include <promtact/base/job_limits.hpp>
-#include <promtact/base/list_directory.hpp>
-#include <promtact/gates/fleet.hpp>
+#include <promtact/base/host/job_limits.hpp>
+#include <promtact/base/os/list_directory.hpp>
+#include <promtact/fleet/fleet.hpp>
 #include <promtact/gates/standing.hpp>
 
 namespace promtact::gates {

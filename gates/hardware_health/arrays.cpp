@@ -6,8 +6,8 @@
 #include <iterator>
 #include <sstream>
 
-#include <promtact/base/kernel_text.hpp>
-#include <promtact/base/list_directory.hpp>
+#include <promtact/base/host/kernel_text.hpp>
+#include <promtact/base/os/list_directory.hpp>
 
 #include "hardware_health/readings_internal.hpp"
 

@@ -11,7 +11,7 @@
 #include <string_view>
 #include <variant>
 
-#include "storage_support/nvme_internal.hpp"
+#include "support/storage/nvme_internal.hpp"
 
 namespace promtact::gates::hardware_health {
 

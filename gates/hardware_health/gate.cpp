@@ -9,8 +9,8 @@
 #include <promtact/base/text.hpp>
 
 #include "hardware_health/rules_internal.hpp"
-#include "storage_support/checklist_internal.hpp"
-#include "storage_support/direct_target_internal.hpp"
+#include "support/storage/checklist_internal.hpp"
+#include "support/storage/direct_target_internal.hpp"
 
 namespace promtact::gates {
 namespace hardware_health {

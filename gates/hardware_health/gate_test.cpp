@@ -12,9 +12,9 @@
 #include "framework/host/disk_users_internal.hpp"
 #include "hardware_health/gate.hpp"
 #include "hardware_health/rules_internal.hpp"
-#include "storage_support/checklist_internal.hpp"
-#include "storage_support/flush_evidence_internal.hpp"
-#include "storage_support/storage_gate_test_internal.hpp"
+#include "support/storage/checklist_internal.hpp"
+#include "support/storage/flush_evidence_internal.hpp"
+#include "support/storage/storage_gate_test_internal.hpp"
 #include "temporary_directory.hpp"
 
 namespace promtact::gates::hardware_health {

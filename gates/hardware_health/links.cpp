@@ -13,8 +13,8 @@
 #include <net/route.h>
 #include <netinet/in.h>
 
-#include <promtact/base/kernel_text.hpp>
-#include <promtact/base/list_directory.hpp>
+#include <promtact/base/host/kernel_text.hpp>
+#include <promtact/base/os/list_directory.hpp>
 
 #include "hardware_health/links_internal.hpp"
 

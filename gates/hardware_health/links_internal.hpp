@@ -13,7 +13,7 @@
 #include <promtact/gates/gate.hpp>
 #include <promtact/gates/storage_stack.hpp>
 
-#include "peer_support/socket_internal.hpp"
+#include "support/peer/socket_internal.hpp"
 
 namespace promtact::gates::hardware_health {
 

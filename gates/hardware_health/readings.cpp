@@ -5,10 +5,10 @@
 #include <algorithm>
 #include <chrono>
 
-#include <promtact/base/block_counters.hpp>
-#include <promtact/base/disk_watch.hpp>
-#include <promtact/base/kernel_text.hpp>
-#include <promtact/base/list_directory.hpp>
+#include <promtact/base/host/block_counters.hpp>
+#include <promtact/base/host/disk_watch.hpp>
+#include <promtact/base/host/kernel_text.hpp>
+#include <promtact/base/os/list_directory.hpp>
 
 #include "framework/host/disk_users_internal.hpp"
 #include "hardware_health/readings_internal.hpp"

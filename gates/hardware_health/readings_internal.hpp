@@ -13,8 +13,8 @@
 
 #include "hardware_health/drives_internal.hpp"
 #include "hardware_health/links_internal.hpp"
-#include "storage_support/mapped_devices_internal.hpp"
-#include "storage_support/thin_pool_internal.hpp"
+#include "support/storage/mapped_devices_internal.hpp"
+#include "support/storage/thin_pool_internal.hpp"
 
 namespace promtact::gates::hardware_health {
 

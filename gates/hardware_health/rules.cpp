@@ -8,8 +8,8 @@
 #include <promtact/gates/format.hpp>
 
 #include "hardware_health/rules_internal.hpp"
-#include "storage_support/checklist_internal.hpp"
-#include "storage_support/volume_room_internal.hpp"
+#include "support/storage/checklist_internal.hpp"
+#include "support/storage/volume_room_internal.hpp"
 
 namespace promtact::gates::hardware_health {
 namespace {

@@ -14,7 +14,7 @@
 #include "confined.hpp"
 #include "host_health/gate.hpp"
 #include "host_health/rules_internal.hpp"
-#include "storage_support/checklist_internal.hpp"
+#include "support/storage/checklist_internal.hpp"
 #include "temporary_directory.hpp"
 
 namespace promtact::gates::host_health {

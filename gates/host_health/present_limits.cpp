@@ -2,7 +2,7 @@
 // Copyright the Promtact authors
 #include <algorithm>
 
-#include <promtact/gates/present_limits.hpp>
+#include <promtact/catalog/present_limits.hpp>
 #include <promtact/gates/storage_stack.hpp>
 
 #include "host_health/rules_internal.hpp"

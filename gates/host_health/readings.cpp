@@ -12,12 +12,12 @@
 #include <sys/resource.h>
 
 #include <promtact/base/atomic_file.hpp>
-#include <promtact/base/control_groups.hpp>
-#include <promtact/base/cores.hpp>
-#include <promtact/base/job_limits.hpp>
-#include <promtact/base/kernel_text.hpp>
-#include <promtact/base/procfs.hpp>
-#include <promtact/base/scratch_file.hpp>
+#include <promtact/base/host/control_groups.hpp>
+#include <promtact/base/host/cores.hpp>
+#include <promtact/base/host/job_limits.hpp>
+#include <promtact/base/host/kernel_text.hpp>
+#include <promtact/base/host/procfs.hpp>
+#include <promtact/base/storage/scratch_file.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/gates/resource_limits.hpp>
 

@@ -11,10 +11,10 @@
 #include <string>
 #include <vector>
 
-#include <promtact/base/mount_table.hpp>
+#include <promtact/base/host/mount_table.hpp>
 #include <promtact/gates/gate.hpp>
 
-#include "storage_support/volume_room_internal.hpp"
+#include "support/storage/volume_room_internal.hpp"
 
 namespace promtact::gates::host_health {
 

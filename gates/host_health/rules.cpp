@@ -6,12 +6,12 @@
 #include <promtact/base/counted.hpp>
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/text.hpp>
-#include <promtact/gates/bulk_io.hpp>
+#include <promtact/catalog/bulk_io.hpp>
 #include <promtact/gates/disk_verdict.hpp>
 #include <promtact/gates/format.hpp>
 
 #include "host_health/rules_internal.hpp"
-#include "storage_support/checklist_internal.hpp"
+#include "support/storage/checklist_internal.hpp"
 
 namespace promtact::gates::host_health {
 namespace {

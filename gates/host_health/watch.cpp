@@ -12,13 +12,13 @@
 #include <unistd.h>
 
 #include <promtact/base/clock.hpp>
-#include <promtact/gates/bulk_io.hpp>
+#include <promtact/catalog/bulk_io.hpp>
 #include <promtact/gates/disk_verdict.hpp>
 
 #include "host_health/readings_internal.hpp"
-#include "storage_support/append_log_internal.hpp"
-#include "storage_support/direct_target_internal.hpp"
-#include "storage_support/pause_watch_internal.hpp"
+#include "support/storage/append_log_internal.hpp"
+#include "support/storage/direct_target_internal.hpp"
+#include "support/storage/pause_watch_internal.hpp"
 
 namespace promtact::gates::host_health {
 namespace {

@@ -12,7 +12,7 @@
 #include <promtact/cluster/local_cluster.hpp>
 
 #include "scalar_internal.hpp"
-#include "storage_support/node_storage_internal.hpp"
+#include "support/storage/node_storage_internal.hpp"
 
 namespace promtact::gates::linearizability {
 namespace {

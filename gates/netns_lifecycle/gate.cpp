@@ -15,7 +15,7 @@
 #include <promtact/netns/link.hpp>
 #include <promtact/netns/udp_socket.hpp>
 
-#include "network_support/ipv6_internal.hpp"
+#include "support/network/ipv6_internal.hpp"
 
 namespace promtact::gates {
 namespace {

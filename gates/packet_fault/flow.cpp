@@ -4,7 +4,7 @@
 #include <cstring>
 
 #include "flow_internal.hpp"
-#include "network_support/ipv6_internal.hpp"
+#include "support/network/ipv6_internal.hpp"
 
 namespace promtact::gates::packet_fault {
 namespace {

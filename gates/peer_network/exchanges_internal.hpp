@@ -8,7 +8,7 @@
 #include <netinet/tcp.h>
 
 #include "path_internal.hpp"
-#include "peer_support/session_internal.hpp"
+#include "support/peer/session_internal.hpp"
 
 namespace promtact::gates::peer_network {
 

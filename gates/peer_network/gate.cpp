@@ -15,13 +15,13 @@
 
 #include "hardware_health/links_internal.hpp"
 #include "path_internal.hpp"
-#include "peer_support/session_internal.hpp"
+#include "support/peer/session_internal.hpp"
 #include "reach_internal.hpp"
 
 namespace promtact::gates::peer_network {
 namespace {
 
-constexpr std::array<std::string_view, 1> qualified{"gates/peer_support"};
+constexpr std::array<std::string_view, 1> qualified{"gates/support/peer"};
 
 Plan plan_of(const GateContext& context) {
     using std::chrono::milliseconds;

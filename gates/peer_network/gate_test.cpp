@@ -20,7 +20,7 @@
 #include <gtest/gtest.h>
 
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/process.hpp>
+#include <promtact/base/os/process.hpp>
 #include <promtact/chaos/network.hpp>
 #include <promtact/gates/network_summary.hpp>
 #include <promtact/gates/runner.hpp>

@@ -6,7 +6,7 @@
 
 #include <promtact/base/durations.hpp>
 
-#include "peer_support/pattern_internal.hpp"
+#include "support/peer/pattern_internal.hpp"
 #include "prober_internal.hpp"
 
 namespace promtact::gates::peer_network {

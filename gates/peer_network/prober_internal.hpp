@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "peer_support/session_internal.hpp"
+#include "support/peer/session_internal.hpp"
 
 namespace promtact::gates::peer_network {
 

@@ -6,7 +6,7 @@
 #include <arpa/inet.h>
 #include <netinet/in.h>
 
-#include "peer_support/socket_internal.hpp"
+#include "support/peer/socket_internal.hpp"
 #include "reach_internal.hpp"
 
 namespace promtact::gates::peer_network {

@@ -12,12 +12,12 @@
 #include <promtact/base/bytes.hpp>
 #include <promtact/base/choice.h>
 #include <promtact/base/crc32c.hpp>
-#include <promtact/base/directory_lock.hpp>
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/storage/directory_lock.hpp>
+#include <promtact/base/os/read_file.hpp>
 #include <promtact/gates/storage_stack.hpp>
 
 #include "files_internal.hpp"
-#include "peer_support/wire_internal.hpp"
+#include "support/peer/wire_internal.hpp"
 
 namespace promtact::gates::plug_pull {
 namespace {

@@ -15,15 +15,15 @@
 #include <promtact/gates/format.hpp>
 
 #include "files_internal.hpp"
-#include "framework/record/unseen_flushes_internal.hpp"
-#include "peer_support/session_internal.hpp"
-#include "storage_support/flush_evidence_internal.hpp"
+#include "framework/verdict/unseen_flushes_internal.hpp"
+#include "support/peer/session_internal.hpp"
+#include "support/storage/flush_evidence_internal.hpp"
 #include "verify_internal.hpp"
 
 namespace promtact::gates::plug_pull {
 namespace {
 
-constexpr std::array<std::string_view, 1> qualified{"gates/peer_support"};
+constexpr std::array<std::string_view, 1> qualified{"gates/support/peer"};
 
 Result<peer::Ledger> fetch_ledger(const GateOptions& options) {
     const std::filesystem::path& directory = options.plug_pull_directory;

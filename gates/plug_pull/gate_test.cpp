@@ -15,7 +15,7 @@
 #include <gtest/gtest.h>
 
 #include <promtact/base/error_text.hpp>
-#include <promtact/gates/plug_pull.hpp>
+#include <promtact/catalog/plug_pull.hpp>
 
 #include "files_internal.hpp"
 #include "gate.hpp"

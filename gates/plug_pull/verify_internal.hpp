@@ -9,7 +9,7 @@
 
 #include <promtact/gates/gate.hpp>
 
-#include "peer_support/ledger_internal.hpp"
+#include "support/peer/ledger_internal.hpp"
 
 namespace promtact::gates::plug_pull {
 

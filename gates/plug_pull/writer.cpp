@@ -8,16 +8,16 @@
 #include <unistd.h>
 
 #include <promtact/base/atomic_file.hpp>
-#include <promtact/base/directory_lock.hpp>
+#include <promtact/base/storage/directory_lock.hpp>
 #include <promtact/base/durations.hpp>
-#include <promtact/base/scratch_file.hpp>
-#include <promtact/gates/plug_pull.hpp>
+#include <promtact/base/storage/scratch_file.hpp>
+#include <promtact/catalog/plug_pull.hpp>
 #include <promtact/gates/storage_stack.hpp>
 
 #include "files_internal.hpp"
-#include "peer_support/ledger_internal.hpp"
-#include "peer_support/session_internal.hpp"
-#include "storage_support/flush_evidence_internal.hpp"
+#include "support/peer/ledger_internal.hpp"
+#include "support/peer/session_internal.hpp"
+#include "support/storage/flush_evidence_internal.hpp"
 
 namespace promtact::gates {
 namespace plug_pull {

@@ -8,7 +8,7 @@
 #include <fstream>
 
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/held_disks.hpp>
+#include <promtact/base/storage/held_disks.hpp>
 #include <promtact/gates/format.hpp>
 #include <promtact/gates/temp_directory.hpp>
 

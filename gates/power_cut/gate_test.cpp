@@ -14,9 +14,9 @@
 
 #include <promtact/base/atomic_file.hpp>
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/process.hpp>
-#include <promtact/base/read_file.hpp>
-#include <promtact/base/storage_directory.hpp>
+#include <promtact/base/os/process.hpp>
+#include <promtact/base/os/read_file.hpp>
+#include <promtact/base/storage/storage_directory.hpp>
 #include <promtact/gates/temp_directory.hpp>
 #include <promtact/wal/format.hpp>
 

@@ -7,8 +7,8 @@
 #include <memory>
 
 #include <promtact/base/atomic_file.hpp>
-#include <promtact/base/list_directory.hpp>
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/list_directory.hpp>
+#include <promtact/base/os/read_file.hpp>
 #include <promtact/gates/campaign.hpp>
 #include <promtact/service/backup.hpp>
 #include <promtact/wal/direct_log.hpp>

@@ -9,7 +9,7 @@
 
 #include <promtact/base/atomic_file.hpp>
 #include <promtact/base/choice.hpp>
-#include <promtact/base/list_directory.hpp>
+#include <promtact/base/os/list_directory.hpp>
 #include <promtact/base/unique_fd.hpp>
 
 #include "power_cut/rig_internal.hpp"

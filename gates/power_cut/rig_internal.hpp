@@ -17,8 +17,8 @@
 #include <vector>
 
 #include <promtact/base/result.hpp>
-#include <promtact/base/sys.hpp>
-#include <promtact/powercut/volume.hpp>
+#include <promtact/base/os/sys.hpp>
+#include <promtact/block/volume.hpp>
 
 namespace promtact::gates::power_cut {
 

@@ -4,7 +4,7 @@
 
 #include <string>
 
-#include <promtact/raft_sim/equivalence.hpp>
+#include <promtact/equivalence/equivalence.hpp>
 
 #include "scalar_internal.hpp"
 

@@ -4,7 +4,7 @@
 
 #include <promtact/raft_sim/protocol.hpp>
 
-#include "sweep_support/timed_sweep_internal.hpp"
+#include "support/sweep/timed_sweep_internal.hpp"
 
 namespace promtact::gates {
 namespace {

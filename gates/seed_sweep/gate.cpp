@@ -2,7 +2,7 @@
 // Copyright the Promtact authors
 #include "seed_sweep/gate.hpp"
 
-#include "sweep_support/timed_sweep_internal.hpp"
+#include "support/sweep/timed_sweep_internal.hpp"
 
 #include <paxos/protocol.hpp>
 

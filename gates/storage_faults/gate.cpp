@@ -13,8 +13,8 @@
 #include <promtact/uring/direct_file.hpp>
 
 #include "storage_faults/session_internal.hpp"
-#include "storage_support/direct_target_internal.hpp"
-#include "storage_support/guarded_path_internal.hpp"
+#include "support/storage/direct_target_internal.hpp"
+#include "support/storage/guarded_path_internal.hpp"
 
 namespace promtact::gates {
 namespace {

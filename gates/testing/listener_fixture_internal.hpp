@@ -9,7 +9,7 @@
 #include <thread>
 #include <utility>
 
-#include <promtact/gates/listener.hpp>
+#include <promtact/peer/listener.hpp>
 
 namespace promtact::gates::testing_gates {
 

@@ -4,9 +4,9 @@
 
 #include <string>
 
-#include <promtact/base/control_groups.hpp>
+#include <promtact/base/host/control_groups.hpp>
 #include <promtact/gates/resource_limits.hpp>
-#include <promtact/model/runner.hpp>
+#include <promtact/tla/runner.hpp>
 
 #include "scalar_internal.hpp"
 

@@ -5,7 +5,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include <promtact/model/runner.hpp>
+#include <promtact/tla/runner.hpp>
 
 #include "testing/gate_suite.hpp"
 #include "tla_model/gate.hpp"

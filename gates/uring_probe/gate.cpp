@@ -14,7 +14,7 @@
 #include <promtact/uring/features.hpp>
 #include <promtact/uring/ring.hpp>
 
-#include "storage_support/direct_target_internal.hpp"
+#include "support/storage/direct_target_internal.hpp"
 
 namespace promtact::gates {
 namespace {

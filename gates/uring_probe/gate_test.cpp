@@ -2,7 +2,7 @@
 // Copyright the Promtact authors
 #include <gmock/gmock.h>
 
-#include "storage_support/storage_gate_test_internal.hpp"
+#include "support/storage/storage_gate_test_internal.hpp"
 #include "uring_probe/gate.hpp"
 
 namespace promtact::gates {

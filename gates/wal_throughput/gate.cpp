@@ -19,8 +19,8 @@
 #include <promtact/uring/direct_file.hpp>
 #include <promtact/wal/log.hpp>
 
-#include "storage_support/direct_target_internal.hpp"
-#include "storage_support/guarded_path_internal.hpp"
+#include "support/storage/direct_target_internal.hpp"
+#include "support/storage/guarded_path_internal.hpp"
 #include "wal_throughput/ceiling_internal.hpp"
 #include "wal_throughput/interval_internal.hpp"
 #include "wal_throughput/same_cpu_internal.hpp"

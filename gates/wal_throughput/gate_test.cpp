@@ -10,11 +10,11 @@
 
 #include <gmock/gmock.h>
 
-#include <promtact/base/huge_pages.hpp>
+#include <promtact/base/os/huge_pages.hpp>
 #include <promtact/wal/log_core.hpp>
 
-#include "storage_support/direct_target_internal.hpp"
-#include "storage_support/storage_gate_test_internal.hpp"
+#include "support/storage/direct_target_internal.hpp"
+#include "support/storage/storage_gate_test_internal.hpp"
 #include "wal_throughput/ceiling_internal.hpp"
 #include "wal_throughput/gate.hpp"
 #include "wal_throughput/interval_internal.hpp"

@@ -5,7 +5,7 @@
 
 #include <sys/times.h>
 
-#include <promtact/base/procfs.hpp>
+#include <promtact/base/host/procfs.hpp>
 
 #include "wal_throughput/same_cpu_internal.hpp"
 

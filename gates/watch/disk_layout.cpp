@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <sstream>
 
-#include <promtact/base/block_counters.hpp>
-#include <promtact/base/list_directory.hpp>
+#include <promtact/base/host/block_counters.hpp>
+#include <promtact/base/os/list_directory.hpp>
 #include <promtact/base/text.hpp>
 
 #include "disk_layout_internal.hpp"

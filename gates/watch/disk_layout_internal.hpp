@@ -12,8 +12,8 @@
 #include <string>
 #include <vector>
 
-#include <promtact/base/block_counters.hpp>
-#include <promtact/base/block_device.hpp>
+#include <promtact/base/host/block_counters.hpp>
+#include <promtact/base/host/block_device.hpp>
 
 #include "ledger_internal.hpp"
 

@@ -4,13 +4,13 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-#include <promtact/base/control_groups.hpp>
-#include <promtact/base/kernel_text.hpp>
+#include <promtact/base/host/control_groups.hpp>
+#include <promtact/base/host/kernel_text.hpp>
 #include <promtact/base/unique_fd.hpp>
-#include <promtact/gates/bulk_io.hpp>
+#include <promtact/catalog/bulk_io.hpp>
 #include <promtact/gates/storage_stack.hpp>
 
-#include "framework/record/snapshot_check_internal.hpp"
+#include "framework/verdict/snapshot_check_internal.hpp"
 #include "gate_trace_internal.hpp"
 #include "observer_internal.hpp"
 

@@ -3,11 +3,11 @@
 #include <algorithm>
 #include <charconv>
 
-#include <promtact/base/base64.hpp>
+#include <promtact/base/text/base64.hpp>
 #include <promtact/http/client.hpp>
 
 #include "http_probe_internal.hpp"
-#include "peer_support/socket_internal.hpp"
+#include "support/peer/socket_internal.hpp"
 
 namespace promtact::gates::stalls {
 namespace {

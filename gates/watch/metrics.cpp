@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include <promtact/base/metrics_text.hpp>
-#include <promtact/base/seconds_text.hpp>
+#include <promtact/base/text/metrics_text.hpp>
+#include <promtact/base/text/seconds_text.hpp>
 
 #include "report_internal.hpp"
 

@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "peer_support/socket_internal.hpp"
+#include "support/peer/socket_internal.hpp"
 
 namespace promtact::gates::stalls {
 

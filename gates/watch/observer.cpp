@@ -6,7 +6,7 @@
 
 #include <promtact/base/clock.hpp>
 #include <promtact/base/text.hpp>
-#include <promtact/harness/word.hpp>
+#include <promtact/cli/word.hpp>
 
 #include "observer_internal.hpp"
 

@@ -2,10 +2,10 @@
 // Copyright the Promtact authors
 #include <algorithm>
 
-#include <promtact/base/chart_axis.hpp>
+#include <promtact/base/text/chart_axis.hpp>
 #include <promtact/base/clock.hpp>
 #include <promtact/base/durations.hpp>
-#include <promtact/base/markup.hpp>
+#include <promtact/base/text/markup.hpp>
 #include <promtact/gates/format.hpp>
 
 #include "report_internal.hpp"

@@ -9,9 +9,9 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
-#include <promtact/base/kernel_text.hpp>
-#include <promtact/base/procfs.hpp>
-#include <promtact/harness/word.hpp>
+#include <promtact/base/host/kernel_text.hpp>
+#include <promtact/base/host/procfs.hpp>
+#include <promtact/cli/word.hpp>
 
 #include "probe_account_internal.hpp"
 

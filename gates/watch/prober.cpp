@@ -11,13 +11,13 @@
 #include <unistd.h>
 
 #include <promtact/base/clock.hpp>
-#include <promtact/base/process.hpp>
+#include <promtact/base/os/process.hpp>
 #include <promtact/base/text.hpp>
-#include <promtact/harness/word.hpp>
+#include <promtact/cli/word.hpp>
 #include <promtact/http/client.hpp>
 
 #include "http_probe_internal.hpp"
-#include "peer_support/socket_internal.hpp"
+#include "support/peer/socket_internal.hpp"
 #include "probe_account_internal.hpp"
 #include "prober_internal.hpp"
 #include "selection_internal.hpp"

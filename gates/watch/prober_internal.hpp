@@ -11,7 +11,7 @@
 #include <vector>
 
 #include <promtact/base/unique_fd.hpp>
-#include <promtact/gates/watch.hpp>
+#include <promtact/watch/watch.hpp>
 
 #include "outages_internal.hpp"
 

@@ -3,7 +3,7 @@
 #include <sys/wait.h>
 
 #include <promtact/base/clock.hpp>
-#include <promtact/base/json_writer.hpp>
+#include <promtact/base/text/json_writer.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/gates/format.hpp>
 #include <promtact/gates/text_table.hpp>

@@ -6,12 +6,12 @@
 
 #include <unistd.h>
 
-#include <promtact/base/control_groups.hpp>
-#include <promtact/base/kernel_text.hpp>
-#include <promtact/base/list_directory.hpp>
-#include <promtact/base/procfs.hpp>
+#include <promtact/base/host/control_groups.hpp>
+#include <promtact/base/host/kernel_text.hpp>
+#include <promtact/base/os/list_directory.hpp>
+#include <promtact/base/host/procfs.hpp>
 #include <promtact/base/text.hpp>
-#include <promtact/harness/word.hpp>
+#include <promtact/cli/word.hpp>
 
 #include "selection_internal.hpp"
 

@@ -9,7 +9,7 @@
 #include <set>
 #include <string>
 
-#include <promtact/gates/watch.hpp>
+#include <promtact/watch/watch.hpp>
 
 #include "activity_internal.hpp"
 

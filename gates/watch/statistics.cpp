@@ -5,11 +5,11 @@
 
 #include <sys/stat.h>
 
-#include <promtact/base/block_counters.hpp>
-#include <promtact/base/control_groups.hpp>
-#include <promtact/base/kernel_text.hpp>
-#include <promtact/base/list_directory.hpp>
-#include <promtact/base/procfs.hpp>
+#include <promtact/base/host/block_counters.hpp>
+#include <promtact/base/host/control_groups.hpp>
+#include <promtact/base/host/kernel_text.hpp>
+#include <promtact/base/os/list_directory.hpp>
+#include <promtact/base/host/procfs.hpp>
 
 #include "statistics_internal.hpp"
 

@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include <promtact/base/block_device.hpp>
+#include <promtact/base/host/block_device.hpp>
 
 #include "ledger_internal.hpp"
 

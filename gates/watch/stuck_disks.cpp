@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include <promtact/base/assert.hpp>
-#include <promtact/base/block_counters.hpp>
+#include <promtact/base/host/block_counters.hpp>
 
 #include "stuck_disks_internal.hpp"
 

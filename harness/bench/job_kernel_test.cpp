@@ -7,8 +7,8 @@
 
 #include <gtest/gtest.h>
 
-#include <promtact/base/block_device.hpp>
-#include <promtact/base/disk_watch.hpp>
+#include <promtact/base/host/block_device.hpp>
+#include <promtact/base/host/disk_watch.hpp>
 #include <promtact/base/error_text.hpp>
 
 #include "bench/fio.hpp"

@@ -4,8 +4,8 @@
 
 #include <algorithm>
 
-#include <promtact/base/chart_axis.hpp>
-#include <promtact/base/markup.hpp>
+#include <promtact/base/text/chart_axis.hpp>
+#include <promtact/base/text/markup.hpp>
 #include <promtact/gates/format.hpp>
 #include <promtact/gates/svg_chart.hpp>
 

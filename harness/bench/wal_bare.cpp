@@ -20,7 +20,7 @@
 #include <promtact/base/bytes.hpp>
 #include <promtact/base/clock.hpp>
 #include <promtact/base/crc32c.hpp>
-#include <promtact/base/huge_pages.hpp>
+#include <promtact/base/os/huge_pages.hpp>
 
 namespace promtact::harness::bench {
 namespace {

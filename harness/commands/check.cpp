@@ -24,11 +24,11 @@
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/unique_fd.hpp>
 #include <promtact/consistency/isolation.hpp>
-#include <promtact/harness/conclusion.hpp>
-#include <promtact/harness/fail.hpp>
-#include <promtact/harness/flags.hpp>
-#include <promtact/harness/long_run.hpp>
-#include <promtact/harness/outputs.hpp>
+#include <promtact/cli/conclusion.hpp>
+#include <promtact/cli/fail.hpp>
+#include <promtact/cli/flags.hpp>
+#include <promtact/cli/long_run.hpp>
+#include <promtact/cli/outputs.hpp>
 #include <promtact/history/read.hpp>
 #include <promtact/history/workload.hpp>
 

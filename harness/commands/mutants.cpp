@@ -13,9 +13,9 @@
 
 #include <unistd.h>
 
-#include <promtact/base/process.hpp>
-#include <promtact/harness/command.hpp>
-#include <promtact/harness/flags.hpp>
+#include <promtact/base/os/process.hpp>
+#include <promtact/cli/command.hpp>
+#include <promtact/cli/flags.hpp>
 
 namespace promtact::harness {
 namespace {

@@ -8,12 +8,12 @@
 
 #include <fmt/format.h>
 
-#include <promtact/base/list_directory.hpp>
-#include <promtact/base/process.hpp>
-#include <promtact/base/shell_word.hpp>
-#include <promtact/sim/skeleton.hpp>
+#include <promtact/base/os/list_directory.hpp>
+#include <promtact/base/os/process.hpp>
+#include <promtact/base/text/shell_word.hpp>
+#include <promtact/templates/skeleton.hpp>
 
-#include "command_common_internal.hpp"
+#include "../engine/sim/commands/command_common_internal.hpp"
 
 namespace promtact::sim {
 namespace {
@@ -34,7 +34,7 @@ std::string configure_step() {
     std::string rest = "   # first install promtact-dev, or add -DPROMTACT_SOURCE=<source tree>";
     if (file_kind(prefix / "include/promtact") == FileKind::directory) {
         rest = " -DCMAKE_PREFIX_PATH=" + shell_word(prefix.string());
-    } else if (file_kind(checkout / "engine/sim/skeleton") == FileKind::directory) {
+    } else if (file_kind(checkout / "harness/templates") == FileKind::directory) {
         rest = " -DPROMTACT_SOURCE=" + shell_word(checkout.string());
     }
     return "  cmake -B build" + rest + "\n";

@@ -10,11 +10,11 @@
 
 #include <promtact/base/durations.hpp>
 #include <promtact/base/error_text.hpp>
-#include <promtact/harness/fail.hpp>
-#include <promtact/harness/flags.hpp>
-#include <promtact/harness/long_run.hpp>
-#include <promtact/harness/outputs.hpp>
-#include <promtact/model/report.hpp>
+#include <promtact/cli/fail.hpp>
+#include <promtact/cli/flags.hpp>
+#include <promtact/cli/long_run.hpp>
+#include <promtact/cli/outputs.hpp>
+#include <promtact/tla/report.hpp>
 
 namespace promtact::harness {
 namespace {

@@ -5,9 +5,9 @@
 #include <fmt/format.h>
 
 #include <promtact/base/build_info.hpp>
-#include <promtact/base/json_writer.hpp>
-#include <promtact/harness/command.hpp>
-#include <promtact/harness/flags.hpp>
+#include <promtact/base/text/json_writer.hpp>
+#include <promtact/cli/command.hpp>
+#include <promtact/cli/flags.hpp>
 
 #include "platform.hpp"
 

@@ -8,7 +8,7 @@
 #include <fmt/format.h>
 
 #include <promtact/base/build_info.hpp>
-#include <promtact/harness/outputs.hpp>
+#include <promtact/cli/outputs.hpp>
 
 #include "mutants.hpp"
 

@@ -8,7 +8,7 @@
 
 #include <promtact/base/build_info.hpp>
 #include <promtact/base/numbers.hpp>
-#include <promtact/harness/long_run.hpp>
+#include <promtact/cli/long_run.hpp>
 #include <promtact/sim/apart.hpp>
 #include <promtact/sim/shrink.hpp>
 #include <promtact/sim/sweep.hpp>

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include <promtact/base/numbers.hpp>
-#include <promtact/model/traces.hpp>
+#include <promtact/tla/traces.hpp>
 
 #include "chosen.hpp"
 #include "mutants.hpp"

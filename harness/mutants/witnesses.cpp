@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <map>
 
-#include <promtact/harness/long_run.hpp>
+#include <promtact/cli/long_run.hpp>
 #include <promtact/raft_sim/protocol.hpp>
 #include <promtact/sim/sweep.hpp>
 

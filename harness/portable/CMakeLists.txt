@@ -85,7 +85,7 @@ set(own_libraries)
 promtact_own_libraries(promtact)
 
 # An upgrade of any package changes dpkg's status file.
-set(generator "${PROJECT_SOURCE_DIR}/tools/portable/licenses.py")
+set(generator "${PROJECT_SOURCE_DIR}/tools/release/portable/licenses.py")
 add_custom_command(OUTPUT licenses.c COMMAND python3 "${generator}" licenses.c "${CMAKE_SYSROOT}/" ${packages}
                    DEPENDS "${generator}" "${PROJECT_SOURCE_DIR}/NOTICE" "${PROJECT_SOURCE_DIR}/LICENSE"
                            "${CMAKE_SYSROOT}/var/lib/dpkg/status"
@@ -123,9 +123,9 @@ if(NOT PROMTACT_TESTS OR NOT release STREQUAL "bookworm" OR NOT CMAKE_CXX_COMPIL
 endif()
 foreach(suite IN ITEMS File Image)
   promtact_script_test(Portable.${suite} LABELS unit portable
-                       COMMAND python3 -B tools/portable/portable_test.py "${PROJECT_BINARY_DIR}" ${suite})
+                       COMMAND python3 -B tools/release/portable/portable_test.py "${PROJECT_BINARY_DIR}" ${suite})
 endforeach()
 foreach(suite IN ITEMS EmptyRoot Names)
   promtact_script_test(Portable.${suite} KERNEL LABELS kernel portable
-                       COMMAND python3 -B tools/portable/portable_test.py "${PROJECT_BINARY_DIR}" ${suite})
+                       COMMAND python3 -B tools/release/portable/portable_test.py "${PROJECT_BINARY_DIR}" ${suite})
 endforeach()

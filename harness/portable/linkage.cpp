@@ -14,9 +14,9 @@
 #include <openssl/crypto.h>
 
 #include <promtact/base/assert.hpp>
-#include <promtact/harness/flags.hpp>
+#include <promtact/cli/flags.hpp>
 
-// Written by tools/portable/licenses.py.
+// Written by tools/release/portable/licenses.py.
 extern "C" const char promtact_licenses[];
 
 // The linker sends every call of dlopen(), dlsym() and dlerror() here.

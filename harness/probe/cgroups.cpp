@@ -8,9 +8,9 @@
 
 #include <fmt/format.h>
 
-#include <promtact/base/control_groups.hpp>
+#include <promtact/base/host/control_groups.hpp>
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/kernel_text.hpp>
+#include <promtact/base/host/kernel_text.hpp>
 #include <promtact/base/numbers.hpp>
 
 #include "probe/sources.hpp"

@@ -12,7 +12,7 @@
 #include <fmt/format.h>
 
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/kernel_text.hpp>
+#include <promtact/base/host/kernel_text.hpp>
 
 #include "probe/sources.hpp"
 

@@ -14,7 +14,7 @@
 
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/json_reader.hpp>
-#include <promtact/base/process.hpp>
+#include <promtact/base/os/process.hpp>
 #include <promtact/netns/leak_audit.hpp>
 
 #include "testing/process.hpp"

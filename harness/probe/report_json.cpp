@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include <promtact/base/json_writer.hpp>
+#include <promtact/base/text/json_writer.hpp>
 
 #include "platform.hpp"
 #include "probe/report.hpp"

@@ -5,8 +5,8 @@
 
 #include <fmt/format.h>
 
-#include <promtact/base/terminal.hpp>
-#include <promtact/harness/word.hpp>
+#include <promtact/base/os/terminal.hpp>
+#include <promtact/cli/word.hpp>
 
 #include "probe/report.hpp"
 

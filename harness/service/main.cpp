@@ -14,14 +14,14 @@
 #include <promtact/base/build_info.hpp>
 #include <promtact/base/durations.hpp>
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/job_limits.hpp>
-#include <promtact/base/list_directory.hpp>
-#include <promtact/base/log.hpp>
-#include <promtact/base/log_queue.hpp>
+#include <promtact/base/host/job_limits.hpp>
+#include <promtact/base/os/list_directory.hpp>
+#include <promtact/base/os/log.hpp>
+#include <promtact/base/os/log_queue.hpp>
 #include <promtact/base/text.hpp>
-#include <promtact/gates/bulk_io.hpp>
+#include <promtact/catalog/bulk_io.hpp>
 #include <promtact/gates/qualification.hpp>
-#include <promtact/harness/flags.hpp>
+#include <promtact/cli/flags.hpp>
 #include <promtact/service/main.hpp>
 #include <promtact/service/server.hpp>
 

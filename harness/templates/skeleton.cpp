@@ -4,7 +4,7 @@
 #include <array>
 
 #include <promtact/base/atomic_file.hpp>
-#include <promtact/sim/skeleton.hpp>
+#include <promtact/templates/skeleton.hpp>
 
 namespace promtact::sim {
 namespace {

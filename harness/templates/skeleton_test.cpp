@@ -6,10 +6,10 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/read_file.hpp>
 #include <promtact/scenario/read_scenario.hpp>
 #include <promtact/sim/run.hpp>
-#include <promtact/sim/skeleton.hpp>
+#include <promtact/templates/skeleton.hpp>
 
 #include "skeleton/run.hpp"
 #include "temporary_directory.hpp"
@@ -78,7 +78,7 @@ TEST_F(Skeleton, AsksForThisVersion) {
 
 TEST_F(Skeleton, ItsScenarioStrikesEarlyAndPasses) {
     const auto scenario =
-        scenario::load_scenario(test_build_path("engine/sim/skeleton/scenario.json"));
+        scenario::load_scenario(test_build_path("harness/templates/scenario.json"));
     ASSERT_TRUE(scenario.has_value()) << scenario.error().context;
     ASSERT_FALSE(scenario->faults.empty());
     EXPECT_LE(scenario->faults.front().start, Step(10));

@@ -15,7 +15,7 @@
 
 #include <fmt/format.h>
 
-#include <promtact/base/process.hpp>
+#include <promtact/base/os/process.hpp>
 #include <promtact/base/unique_fd.hpp>
 
 #include "confined.hpp"

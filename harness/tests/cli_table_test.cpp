@@ -14,7 +14,7 @@
 #include <gtest/gtest.h>
 
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/read_file.hpp>
 
 #include "temporary_directory.hpp"
 #include "test_paths.hpp"

@@ -23,11 +23,11 @@
 #include <linux/fs.h>
 
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/process.hpp>
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/process.hpp>
+#include <promtact/base/os/read_file.hpp>
 #include <promtact/chaos/network.hpp>
 #include <promtact/gates/storage_stack.hpp>
-#include <promtact/powercut/volume.hpp>
+#include <promtact/block/volume.hpp>
 
 #include "temporary_directory.hpp"
 #include "test_paths.hpp"

@@ -6,8 +6,8 @@
 #include <map>
 #include <utility>
 
-#include <promtact/base/list_directory.hpp>
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/list_directory.hpp>
+#include <promtact/base/os/read_file.hpp>
 
 #include "interaction_runner.hpp"
 

@@ -8,7 +8,7 @@
 
 #include <gtest/gtest.h>
 
-#include <promtact/base/env.hpp>
+#include <promtact/base/os/env.hpp>
 
 #include "directory.hpp"
 #include "public_data.hpp"

@@ -13,9 +13,9 @@ if(TARGET promtact::uring)
   set(ring promtact::uring)
 endif()
 promtact_library(raft_service UNIT raft/service SOURCES
-  disk/backup.cpp disk/data_directory.cpp disk/disk.cpp disk/state.cpp disk/thread_storage.cpp
-  disk/rebuild.cpp disk/remains.cpp replica/health.cpp replica/instances.cpp
-  disk/capacity.cpp replica/digest_watch.cpp replica/founding.cpp replica/queues.cpp replica/reports.cpp
+  disk/backup.cpp disk/data_directory.cpp disk/disk.cpp machine/state.cpp disk/thread_storage.cpp
+  disk/rebuild.cpp disk/salvage.cpp replica/health.cpp replica/instances.cpp
+  machine/capacity.cpp replica/digest_watch.cpp replica/founding.cpp replica/queues.cpp replica/reports.cpp
   disk/private_tmp.cpp net/client_ring.cpp net/connection.cpp net/credentials.cpp net/http.cpp
   net/peers.cpp net/server.cpp
   replica/members.cpp replica/replica.cpp replica/requests.cpp replica/snapshots.cpp replica/status.cpp
@@ -36,12 +36,12 @@ target_include_directories(promtact_raft_service SYSTEM PRIVATE "${PROMTACT_ASIO
 target_compile_definitions(promtact_raft_service PRIVATE ASIO_STANDALONE ASIO_DISABLE_FENCED_BLOCK
                            $<$<BOOL:${ring}>:PROMTACT_SERVICE_URING>)
 promtact_library(service_sim UNIT raft/service/sim SOURCES
-  sim/accidents.cpp sim/admin.cpp sim/audit.cpp sim/ballast.cpp sim/caller.cpp sim/conduct.cpp sim/drive.cpp
-  sim/machine.cpp sim/nemesis.cpp sim/probes.cpp sim/process.cpp sim/protocol.cpp sim/sim_host.cpp sim/users.cpp
-  sim/copies.cpp sim/durability.cpp sim/rollback.cpp sim/tampering.cpp
-  sim/archive.cpp sim/upgrades.cpp sim/rewind.cpp sim/machine_clients.cpp sim/machine_oracle.cpp
+  sim/faults/accidents.cpp sim/admin.cpp sim/oracles/audit.cpp sim/bulk_client.cpp sim/caller.cpp sim/oracles/server_oracle.cpp sim/drive.cpp
+  sim/machine.cpp sim/faults/nemesis.cpp sim/oracles/probes.cpp sim/process.cpp sim/protocol.cpp sim/sim_host.cpp sim/users.cpp
+  sim/faults/copies.cpp sim/oracles/durability.cpp sim/faults/rollback.cpp sim/faults/tampering.cpp
+  sim/faults/archive.cpp sim/faults/upgrades.cpp sim/faults/rewind.cpp sim/machine_clients.cpp sim/oracles/machine_oracle.cpp
   DEPENDS promtact::sim_main promtact::raft_service PRIVATE promtact::client promtact::raft_kv promtact::raft_store)
-# The simulator with a copy of disk/ and replica/ that counts its lines, for tools/run_coverage.sh.
+# The simulator with a copy of disk/ and replica/ that counts its lines, for tools/build/run_coverage.sh.
 if(PROJECT_IS_TOP_LEVEL AND TARGET promtact_service_sim)
   get_target_property(counted promtact_raft_service SOURCES)
   list(FILTER counted INCLUDE REGEX "^(disk|machine|replica)/")

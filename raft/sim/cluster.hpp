@@ -13,7 +13,7 @@
 
 #include <promtact/engine/engine.hpp>
 
-#include "ghost.hpp"
+#include "oracles/ghost.hpp"
 #include "member.hpp"
 
 namespace promtact::raft_sim {

@@ -7,7 +7,7 @@
 #include <promtact/base/assert.hpp>
 #include <promtact/base/choice.hpp>
 
-#include "impossible.hpp"
+#include "oracles/impossible.hpp"
 
 namespace promtact::raft_sim {
 namespace {

@@ -7,13 +7,13 @@
 #include <promtact/raft_sim/protocol.hpp>
 #include <promtact/sim/protocol.hpp>
 
-#include "bounds.hpp"
+#include "oracles/bounds.hpp"
 #include "cluster.hpp"
-#include "ghost_internal.hpp"
-#include "goals.hpp"
+#include "oracles/ghost_internal.hpp"
+#include "oracles/goals.hpp"
 #include "nemesis.hpp"
 #include "operator.hpp"
-#include "search.hpp"
+#include "search/search.hpp"
 
 namespace promtact::raft_sim {
 namespace {

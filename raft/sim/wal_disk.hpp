@@ -10,7 +10,7 @@
 #include <span>
 #include <vector>
 
-#include <promtact/base/split_storage.hpp>
+#include <promtact/base/storage/split_storage.hpp>
 #include <promtact/engine/sim_disk.hpp>
 #include <promtact/store/wal_store.hpp>
 

@@ -13,7 +13,7 @@
 #include <gtest/gtest.h>
 
 #include <promtact/base/bytes.hpp>
-#include <promtact/base/split_storage.hpp>
+#include <promtact/base/storage/split_storage.hpp>
 #include <promtact/raft/core.hpp>
 #include <promtact/raft/memory_store.hpp>
 #include <promtact/store/wal_store.hpp>

@@ -2,7 +2,7 @@
 // Copyright the Promtact authors
 #include <gtest/gtest.h>
 
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/read_file.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/wire/client.hpp>
 #include <promtact/wire/peer.hpp>

@@ -4,8 +4,8 @@
 #
 # Under sudo, runs a command as the user who called sudo, if that user can write to this checkout.
 # Otherwise it just runs the command.
-#   tools/as_user.sh COMMAND...
-#   tools/as_user.sh --applies    exits 0 if a command would run as that user
+#   tools/build/as_user.sh COMMAND...
+#   tools/build/as_user.sh --applies    exits 0 if a command would run as that user
 set -euo pipefail
 checkout=$(dirname "$0")/..
 

@@ -40,7 +40,7 @@ discover_tests(PROGRAM "{self.build}/kv_tests" UNIT kv {common} FILES kv/map_tes
                 for test in json.loads(listing)["tests"]]
 
     def run_tests(self, *options):
-        return subprocess.run([REPOSITORY / "tools/run_tests.sh", "--test-dir", self.build,
+        return subprocess.run([REPOSITORY / "tools/build/run_tests.sh", "--test-dir", self.build,
                                *options], capture_output=True, text=True)
 
     def test_each_case_of_a_group_runs_once_with_the_label_of_its_unit(self):

@@ -3,8 +3,8 @@
 # Copyright the Promtact authors
 #
 # Prints how many compilers to run at once: one for each CPU, within the CPU quota and the available
-# memory of the host and of each cgroup. base/os/job_limits.cpp does the same for the program.
-#   tools/jobs.sh [ROOT]    ROOT holds proc/ and sys/
+# memory of the host and of each cgroup. base/host/job_limits.cpp does the same for the program.
+#   tools/build/jobs.sh [ROOT]    ROOT holds proc/ and sys/
 set -euo pipefail
 root=${1-}
 compiler_bytes=$((1 << 30)) # twice the peak of g++, which leaves room for the host's own programs

@@ -40,7 +40,7 @@ class Levels(unittest.TestCase):
 
     def project(self, body):
         """Our Makefile and CI around a small project, which needs no package."""
-        self.copy("Makefile", "tools/maintainers.mk", "CMakePresets.json", ".ci/run", ".ci/setup",
+        self.copy("Makefile", "tools/build/maintainers.mk", "CMakePresets.json", ".ci/run", ".ci/setup",
                   *(f"tools/{name}" for name in (
                       "as_user.sh", "jobs.sh", "run_build.sh", "run_tests.sh", "sudo_shell.sh",
                       "test_output.py")))

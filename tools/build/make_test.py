@@ -21,8 +21,8 @@ SUDO = {**PLAIN, "SUDO_UID": str(USER), "SUDO_GID": str(USER), "HOME": "/root"}
 class Checkout(unittest.TestCase):
     def setUp(self):
         self.top = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="promtact-make-")))
-        for name in ("Makefile", "CMakePresets.json", ".ci/setup", "tools/maintainers.mk",
-                     "tools/test_output.py", *SOURCE.glob("tools/*.sh")):
+        for name in ("Makefile", "CMakePresets.json", ".ci/setup", "tools/build/maintainers.mk",
+                     "tools/build/test_output.py", *SOURCE.glob("tools/*.sh")):
             self.write((SOURCE / name).relative_to(SOURCE), "")
             shutil.copy(SOURCE / name, self.top / (SOURCE / name).relative_to(SOURCE))
         self.write(".ci/packages.txt", "")
@@ -44,7 +44,7 @@ class Checkout(unittest.TestCase):
 
 class Compilers(Checkout):
     def jobs(self):
-        return int(self.shell("OMP_NUM_THREADS=64 tools/jobs.sh host"))
+        return int(self.shell("OMP_NUM_THREADS=64 tools/build/jobs.sh host"))
 
     def test_the_available_memory_counts_and_not_the_total(self):
         self.assertEqual(self.jobs(), 64)
@@ -76,7 +76,7 @@ class Compilers(Checkout):
 
     def test_the_build_gets_that_number_unless_the_user_gives_one(self):
         self.project('add_custom_target(a ALL sh -c "env | grep BUILD_PARALLEL" VERBATIM)')
-        self.write("tools/jobs.sh", "#!/bin/sh\necho 7\n")
+        self.write("tools/build/jobs.sh", "#!/bin/sh\necho 7\n")
         self.assertIn("LEVEL=7\n", self.shell("make build"))
         self.assertIn("LEVEL=3\n", self.shell("make build JOBS=3"))
 

@@ -4,11 +4,11 @@
 #
 # Configures and builds a preset, under sudo as the user. A terminal gets one line that is redrawn,
 # and a log a line for each tenth. Both get all that a compiler prints.
-#   tools/run_build.sh PRESET [OPTION of cmake --build]...
+#   tools/build/run_build.sh PRESET [OPTION of cmake --build]...
 set -euo pipefail
 cd "$(dirname "$0")/.."
-if tools/as_user.sh --applies; then exec tools/as_user.sh tools/run_build.sh "$@"; fi
-export CMAKE_BUILD_PARALLEL_LEVEL=${CMAKE_BUILD_PARALLEL_LEVEL:-$(tools/jobs.sh)}
+if tools/build/as_user.sh --applies; then exec tools/build/as_user.sh tools/build/run_build.sh "$@"; fi
+export CMAKE_BUILD_PARALLEL_LEVEL=${CMAKE_BUILD_PARALLEL_LEVEL:-$(tools/build/jobs.sh)}
 
 # A quick build prints no progress at all.
 condense() {

@@ -11,7 +11,7 @@ if ! command -v gcovr >/dev/null; then
   exit 77
 fi
 if [[ ${1-} == service ]]; then
-  tools/run_build.sh dev --target service_coverage
+  tools/build/run_build.sh dev --target service_coverage
   objects=build/dev/raft/service/CMakeFiles/service_coverage.dir
   find "$objects" -name '*.gcda' -delete
   build/dev/raft/service/service_coverage sweep -c examples/scenarios/service-swarm.json \
@@ -24,8 +24,8 @@ elif (($#)); then
   echo "usage: run_coverage.sh [service [SEEDS]]" >&2
   exit 2
 fi
-tools/run_build.sh coverage --target all promtact_long_tests
-tools/run_tests.sh --test-dir build/coverage -LE 'consumer|lint'
+tools/build/run_build.sh coverage --target all promtact_long_tests
+tools/build/run_tests.sh --test-dir build/coverage -LE 'consumer|lint'
 mkdir -p build/coverage/report
 gcovr --root . --object-directory build/coverage --exclude '.*_(test|bench|fuzz|campaign)\.cpp' \
   --exclude '.*/testing/.*' --exclude 'build/.*' --exclude-throw-branches \

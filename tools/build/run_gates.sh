@@ -4,7 +4,7 @@
 #
 # `make gates`: runs the host's gates, which build quickly, then builds the rest and adds their
 # results to the same campaign. The steps never overlap, so no compiler disturbs a measurement.
-#   tools/run_gates.sh PROMTACT gates run FLAG...    PROMTACT-host must be built
+#   tools/build/run_gates.sh PROMTACT gates run FLAG...    PROMTACT-host must be built
 set -euo pipefail
 promtact=$1
 shift

@@ -3,7 +3,7 @@
 # Copyright the Promtact authors
 #
 # ctest with the given options, showing its progress, every test that failed, and its summary.
-# It uses JOBS CPUs (default: tools/jobs.sh), each as 3 job slots, and 1 more slot for a test that waits.
+# It uses JOBS CPUs (default: tools/build/jobs.sh), each as 3 job slots, and 1 more slot for a test that waits.
 # SKIPS=reasons lists the skipped tests by reason, instead of each on a line.
 set -euo pipefail
 tools=$(dirname "$0")

@@ -7,8 +7,8 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 [[ -f build/dev/CTestTestfile.cmake ]] || make --no-print-directory build
-python3 tools/tidy.py registered gate pure-list
-python3 tools/tidy_test.py
+python3 tools/lint/tidy.py registered gate pure-list
+python3 tools/lint/tidy_test.py
 ctest --test-dir build/dev --output-on-failure --no-tests=error -R '^Choice'
 if [[ -n ${TLA2TOOLS_JAR:-${TLA_TOOLS_JAR:-}} ]]; then
   build/dev/bin/promtact verify --model smoke

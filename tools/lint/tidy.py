@@ -5,7 +5,7 @@
 
 Prints one line per finding, `path:line: rule: message`, and exits 1 when there is any. Rules that
 compile something look at new files and changed lines (tidy_rules/changes.py); --all looks at
-everything. tools/tidy_test.py plants a violation for every rule.
+everything. tools/lint/tidy_test.py plants a violation for every rule.
 """
 
 import argparse

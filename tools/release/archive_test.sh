@@ -8,7 +8,7 @@ cd "$(dirname "$0")/.."
 commit=$(git rev-parse HEAD)
 work=$(mktemp -d /var/tmp/promtact-archive.XXXXXX)
 trap 'rm -rf "$work"' EXIT
-archive=$(tools/source_archive.sh "$work")
+archive=$(tools/release/source_archive.sh "$work")
 tar -xf "$work/$archive" -C "$work"
 cd "$work/${archive%.tar.gz}"
 make gates HOST_ONLY=1 HOST=archive OUT=results/hosts

@@ -7,7 +7,7 @@
 # with apt instead. `promtact gates` and the quick starts of the installed guides then run while the
 # clone is hidden; those that compile need promtact-dev among the packages.
 #
-#   tools/bare_debian.sh [target or package ...]      for example: gates test
+#   tools/release/bare_debian.sh [target or package ...]      for example: gates test
 #
 # Environment: MIRROR (default: the first http(s) Debian mirror of this machine's apt sources),
 # SUITE (bookworm, the default, is Debian 12; trixie is Debian 13),
@@ -68,7 +68,7 @@ if compgen -G 'dist/*.deb' >/dev/null; then
   apt-get update -q
   add() { DEBIAN_FRONTEND=noninteractive apt-get install -qy --no-install-recommends "$@"; }
   add ./dist/*.deb
-  cp tools/quick_starts.py /
+  cp tools/release/quick_starts.py /
   cd /srv
   mount -t tmpfs tmpfs /src
   promtact gates || (($? == 77)) # the disk may be in use

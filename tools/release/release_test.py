@@ -11,8 +11,8 @@ import unittest
 from pathlib import Path
 
 SOURCE = Path(__file__).resolve().parent.parent
-COPIED = ("tools/nightly tools/campaigns tools/run_dist.sh tools/source_archive.sh CMakeLists.txt "
-          "tools/tidy_rules cmake/layers.txt "
+COPIED = ("tools/release/nightly tools/release/campaigns tools/release/run_dist.sh tools/release/source_archive.sh CMakeLists.txt "
+          "tools/lint/tidy_rules cmake/layers.txt "
           "cmake/archive_commit.txt cmake/PromtactBuildInfo.cmake .gitignore .gitattributes")
 os.environ.pop("MAKEFLAGS", None)
 
@@ -43,7 +43,7 @@ class Release(unittest.TestCase):
 
     def ran(self, flags="", step="", code=0):
         self.write("build/ran", "")
-        self.shell(f"STEP='{step}' tools/nightly --only ci-pure {flags}", code)
+        self.shell(f"STEP='{step}' tools/release/nightly --only ci-pure {flags}", code)
         return self.shell("cat build/ran").split()
 
     def row(self, part="ci-pure"):
@@ -60,25 +60,25 @@ class Release(unittest.TestCase):
     def test_a_long_part_runs_again_only_after_a_change_to_its_units_or_to_what_they_include(self):
         self.write("Makefile", "build:\n")
         self.write("build/dev/wal/wal_campaign_tests", "#!/bin/sh\necho wal >>build/ran\n")
-        for file, runs in (("first", True), ("gates/stalls/watch.cpp", False),
-                           ("raft/core/a.cpp", False), ("harness/commands/wal.cpp", False),
+        for file, runs in (("first", True), ("gates/watch/watch.cpp", False),
+                           ("raft/core/a.cpp", False), ("harness/commands/wal/wal.cpp", False),
                            ("wal/core/a.cpp", True), ("uring/a.cpp", True), ("base/a.hpp", True),
                            ("wal/tests/a_campaign.cpp", True), ("cmake/a.cmake", True)):
             self.commit(file)
             self.write("build/ran", "")
-            self.shell("tools/nightly --only wal-crash-images")
+            self.shell("tools/release/nightly --only wal-crash-images")
             self.assertEqual(self.shell("cat build/ran"), "wal\n" * runs, file)
 
     def test_the_release_has_400_states_and_the_deep_set_2000(self):
         for group, has, lacks in (("tests", "400", "2,000"), ("deep", "2,000", "400")):
-            listed = self.shell(f"tools/nightly --set {group} --list")
+            listed = self.shell(f"tools/release/nightly --set {group} --list")
             self.assertIn(f"{has} states", listed)
             self.assertNotIn(f"{lacks} states", listed)
 
     def test_the_summary_has_the_last_pass_its_skips_and_a_later_failure(self):
         self.write("build/CTestTestfile.cmake", "add_test(Runs true)\nadd_test(Needs.Root false)\n"
                    "set_tests_properties(Needs.Root PROPERTIES SKIP_RETURN_CODE 1)")
-        self.ran(step=f'"{SOURCE}/tools/run_tests.sh" --test-dir build')
+        self.ran(step=f'"{SOURCE}/tools/build/run_tests.sh" --test-dir build')
         second = self.commit("docs/a.md")
         for flags, code, verdict in (("--again", 1, "fail"), ("", 77, "unsupported")):
             self.ran(flags, f"exit {code}", code)
@@ -88,7 +88,7 @@ class Release(unittest.TestCase):
                           (self.top / "results/RELEASE.md").read_text())
         self.ran()
         shutil.rmtree(self.top / "build")
-        self.shell("tools/nightly --only ci-asan")
+        self.shell("tools/release/nightly --only ci-asan")
         self.assertRegex(self.row(), rf"{second[:8]} \| \d+ \| nothing \|  \|")
         self.assertIn("| never |", self.row("ci-tsan"))
 
@@ -101,7 +101,7 @@ class Release(unittest.TestCase):
     def test_a_signal_or_the_time_limit_ends_the_part(self):
         self.ran(step="echo $$ >build/pid; sleep 0.2; kill $PPID; exec sleep 600", code=143)
         self.shell("kill -0 $(cat build/pid)", 1)
-        execute = runpy.run_path(str(SOURCE / "tools/nightly"))["execute"]
+        execute = runpy.run_path(str(SOURCE / "tools/release/nightly"))["execute"]
         sleep = ("env", "--default-signal", "sleep", "600")
         self.assertEqual(execute(sleep, self.top / "log", 0.2), "budget_exhausted")
 
@@ -110,12 +110,12 @@ class Release(unittest.TestCase):
         self.write(recorder, "#!/bin/sh\ntouch recorded-by-old\n")
         for recipe, code in (("false", 1), (f"sed -i s/old/new/ {recorder}", 0)):
             self.write("Makefile", f"binary:\n\t{recipe}\n")
-            self.shell("tools/nightly --only raft-seeds", code)
+            self.shell("tools/release/nightly --only raft-seeds", code)
         self.assertEqual(self.shell("ls recorded-by-*").split(), ["recorded-by-new"])
 
     def test_an_archive_knows_its_commit_and_whether_it_was_modified(self):
-        self.shell("mkdir dist build && tools/source_archive.sh dist && "
-                   "tools/source_archive.sh build && diff -r dist build && "
+        self.shell("mkdir dist build && tools/release/source_archive.sh dist && "
+                   "tools/release/source_archive.sh build && diff -r dist build && "
                    "tar -xf dist/*.gz -C build --strip-components=1")
         self.commit("the commit of the enclosing checkout")
         for change, dirty in (("echo >>results/EVIDENCE.md", "false"),
@@ -124,7 +124,7 @@ class Release(unittest.TestCase):
                                 "-P cmake/PromtactBuildInfo.cmake && cat info")
             self.assertIn(f'COMMIT "{self.first}"', header)
             self.assertIn(f"DIRTY {dirty}", header)
-        self.assertIn("not a git checkout", self.shell("build/tools/run_dist.sh", 1))
+        self.assertIn("not a git checkout", self.shell("build/tools/release/run_dist.sh", 1))
 
     def test_a_copy_of_the_examples_has_no_broken_link(self):
         shutil.copytree(SOURCE / "examples", self.top / "examples", symlinks=True)
@@ -133,7 +133,7 @@ class Release(unittest.TestCase):
     def test_dist_names_uncommitted_files_but_not_new_results(self):
         self.write("results/hosts/a/host.json", "")
         self.write("new.cpp", "")
-        self.assertEqual(self.shell("tools/run_dist.sh", 1).splitlines()[1:], ["?? new.cpp"])
+        self.assertEqual(self.shell("tools/release/run_dist.sh", 1).splitlines()[1:], ["?? new.cpp"])
 
 
 if __name__ == "__main__":

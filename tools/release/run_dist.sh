@@ -17,9 +17,9 @@ changes=$(git status --porcelain | sed '\|^?? results/hosts/|d')
 mkdir -p dist
 rm -f dist/SHA256SUMS
 for verb in deb portable; do "${MAKE:-make}" --no-print-directory "$verb"; done
-archive=$(tools/source_archive.sh dist)
+archive=$(tools/release/source_archive.sh dist)
 version=$(build/release/bin/promtact version -short)
-packages=$(/usr/bin/python3 -B engine/sim/packages/build.py "$version" dist)
+packages=$(/usr/bin/python3 -B engine/runtimes/build.py "$version" dist)
 mapfile -t packages <<<"$packages"
 cd dist
 sha256sum "$archive" >"$archive.sha256"

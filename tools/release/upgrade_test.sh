@@ -7,7 +7,7 @@
 set -euo pipefail
 newer=$(realpath "${1:?usage: upgrade_test.sh PROMTACT}")
 cd "$(dirname "$0")/.."
-release=$(sed -n 's/^RELEASE = "\(.*\)"/\1/p' tools/tidy_rules/changes.py)
+release=$(sed -n 's/^RELEASE = "\(.*\)"/\1/p' tools/lint/tidy_rules/changes.py)
 folder=$PWD/build/released/$release
 if [[ ! -x $folder/promtact ]]; then
   if ! git cat-file -e "$release^{commit}"; then

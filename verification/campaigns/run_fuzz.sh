@@ -16,7 +16,7 @@ if ((${#targets[@]} == 0)); then
   echo "fuzz: no target${only:+ named $only} in $list" >&2
   exit 2
 fi
-tools/run_build.sh fuzz --target "${targets[@]}"
+tools/build/run_build.sh fuzz --target "${targets[@]}"
 
 status=0
 inputs=0

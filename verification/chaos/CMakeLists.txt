@@ -16,14 +16,14 @@ promtact_library(chaos UNIT verification/chaos
           run/contact.cpp
           plan/actions_plan.cpp plan/plan.cpp plan/settings.cpp plan/timing_plan.cpp plan/workload_plan.cpp
           plan/procedures_plan.cpp plan/client_plan.cpp plan/network_plan.cpp
-          nodes/container_layer.cpp "${CMAKE_CURRENT_BINARY_DIR}/client_files.cpp"
-          nodes/block_disk.cpp nodes/exits.cpp nodes/node.cpp nodes/node_checks.cpp nodes/node_disk.cpp
+          disks/container_layer.cpp "${CMAKE_CURRENT_BINARY_DIR}/client_files.cpp"
+          disks/block_disk.cpp nodes/exits.cpp nodes/node.cpp nodes/node_checks.cpp disks/node_disk.cpp
           nodes/container.cpp nodes/jobs.cpp nodes/node_container.cpp plan/container_plan.cpp
           nodes/command_files.cpp nodes/log_pipes.cpp nodes/stall_watch.cpp verdict/headline.cpp
-          nodes/node_orders.cpp nodes/node_programs.cpp nodes/outside_files.cpp
-          nodes/nodes.cpp nodes/posix_disk.cpp nodes/program_client.cpp nodes/readiness.cpp nodes/wall_clock.cpp
+          nodes/node_orders.cpp nodes/node_programs.cpp disks/outside_files.cpp
+          nodes/nodes.cpp disks/crash_model_disk.cpp nodes/program_client.cpp nodes/readiness.cpp tracing/wall_clock.cpp
           faults/actions.cpp faults/connections.cpp faults/cue.cpp faults/event_shapes.cpp faults/events.cpp
-          nodes/call_holder.cpp nodes/file_call.cpp nodes/tracers.cpp faults/call_traps.cpp
+          tracing/call_holder.cpp tracing/file_call.cpp tracing/tracers.cpp faults/call_traps.cpp
           faults/file_watch.cpp faults/nemesis.cpp faults/probe_files.cpp faults/requests.cpp faults/segment.cpp
           faults/request_command.cpp
           verdict/actions_report.cpp verdict/causes.cpp verdict/coverage.cpp verdict/findings.cpp
@@ -36,7 +36,7 @@ promtact_library(chaos UNIT verification/chaos
           verdict/checks.cpp verdict/log_watch.cpp verdict/outage.cpp verdict/violations.cpp
           hosted/client.cpp hosted/convergence.cpp hosted/declaration.cpp hosted/hub.cpp hosted/ledger.cpp
           live/channel.cpp live/cluster_control.cpp live/link.cpp live/link_faults.cpp live/request.cpp
-          live/forwarder.cpp live/loopback.cpp live/own_name.cpp live/prod.cpp user/invoker.cpp user/test_process.cpp
+          live/forwarder.cpp live/loopback.cpp live/own_name.cpp live/idle_connections.cpp user/invoker.cpp user/test_process.cpp
           hosted/kafka.cpp hosted/own_workload.cpp hosted/traffic.cpp
           hosted/line_stream.cpp hosted/maelstrom.cpp hosted/operator.cpp hosted/session.cpp plan/hosted_plan.cpp
   DEPENDS promtact::base promtact::history promtact::netns promtact::sandbox promtact::trace promtact::workload
@@ -57,7 +57,7 @@ promtact_test(chaos
         verdict/causes_test.cpp verdict/lost_writes_test.cpp verdict/outage_test.cpp verdict/violations_test.cpp
   DEPENDS promtact::chaos promtact::engine promtact::scenario promtact::workload)
 promtact_test(chaos KIND kernel SLOW "ChaosExample|AtEachStep|IsStuck|IsNotStuck|MemoryLimit"
-  FILES nodes/node_disk_test.cpp nodes/wall_clock_test.cpp
+  FILES disks/node_disk_test.cpp tracing/wall_clock_test.cpp
         faults/client_links_test.cpp faults/network_test.cpp faults/receiver_test.cpp
         verdict/coverage_test.cpp verdict/findings_test.cpp
         tests/command_test.cpp tests/disk_test.cpp tests/failures_test.cpp tests/fresh_keys_test.cpp
@@ -95,20 +95,20 @@ promtact_script_test(ChaosGuides.Command KERNEL TIMEOUT 1800 LABELS slow chaos
   COMMAND python3 -B verification/chaos/tests/guides_test.py "$<TARGET_FILE:promtact>")
 promtact_fuzz(chaos plan/chaos_fuzz.cpp DEPENDS promtact::chaos promtact::scenario promtact::workload)
 promtact_script_test(Gallery.ChecksVersionsAndVerdicts LABELS unit script chaos
-  COMMAND python3 -B verification/findings/findings_test.py)
+  COMMAND python3 -B verification/selftest/findings/findings_test.py)
 promtact_script_test(Gallery.InstallsPinnedPackages LABELS unit script chaos
-  COMMAND python3 -B verification/findings/findings_pins_test.py)
+  COMMAND python3 -B verification/selftest/findings/findings_pins_test.py)
 promtact_script_test(PublishedBugs.MatchesCausesAndKeepsMisses LABELS unit script durability
-  COMMAND python3 -B verification/findings/published_test.py)
+  COMMAND python3 -B verification/selftest/findings/published_test.py)
 promtact_script_test(PublishedClusterBugs.MatchesSymptomsAndKeepsMisses LABELS unit script chaos
-  COMMAND python3 -B verification/findings/published_clusters_test.py)
+  COMMAND python3 -B verification/selftest/findings/published_clusters_test.py)
 foreach(finding IN ITEMS redis-failover postgres-write-skew postgres-standby etcd-lock nats-power)
   set(kind campaign)
   if(finding MATCHES "redis|write-skew")
     set(kind slow)
   endif()
   promtact_script_test(ChaosGallery.${finding} KERNEL LABELS ${kind} chaos
-    COMMAND python3 verification/findings/gallery.py --promtact $<TARGET_FILE:promtact> ${finding})
+    COMMAND python3 verification/selftest/findings/gallery.py --promtact $<TARGET_FILE:promtact> ${finding})
 endforeach()
 promtact_fuzz(live_request live/live_request_fuzz.cpp DEPENDS promtact::chaos)
 promtact_script_test(ChaosLiveFaults.Command KERNEL LABELS kernel chaos

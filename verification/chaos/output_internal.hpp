@@ -5,7 +5,7 @@
 #pragma once
 
 #include <promtact/chaos/run.hpp>
-#include <promtact/chaos/sandbox.hpp>
+#include <promtact/sandbox/sandbox.hpp>
 
 namespace promtact::chaos {
 

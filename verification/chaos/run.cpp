@@ -9,9 +9,9 @@
 
 #include <promtact/base/counted.hpp>
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/held_disks.hpp>
-#include <promtact/base/private_files.hpp>
-#include <promtact/base/private_outputs.hpp>
+#include <promtact/base/storage/held_disks.hpp>
+#include <promtact/base/os/private_files.hpp>
+#include <promtact/base/os/private_outputs.hpp>
 #include <promtact/chaos/output_directory.hpp>
 #include <promtact/scenario/kernel.hpp>
 

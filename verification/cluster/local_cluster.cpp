@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include <promtact/base/atomic_file.hpp>
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/read_file.hpp>
 #include <promtact/cluster/local_cluster.hpp>
 #include <promtact/service/backup.hpp>
 

@@ -7,7 +7,7 @@
 
 #include <fmt/core.h>
 
-#include <promtact/base/markup.hpp>
+#include <promtact/base/text/markup.hpp>
 
 #include "workload_internal.hpp"
 

@@ -8,7 +8,7 @@
 #include <fmt/core.h>
 
 #include <promtact/base/text.hpp>
-#include <promtact/harness/word.hpp>
+#include <promtact/cli/word.hpp>
 #include <promtact/history/edn.hpp>
 #include <promtact/history/workload.hpp>
 

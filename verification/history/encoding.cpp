@@ -2,7 +2,7 @@
 // Copyright the Promtact authors
 #include <array>
 
-#include <promtact/base/user_text.hpp>
+#include <promtact/base/text/user_text.hpp>
 
 #include "encoding_internal.hpp"
 

@@ -2,7 +2,7 @@
 // Copyright the Promtact authors
 #include <fmt/core.h>
 
-#include <promtact/harness/word.hpp>
+#include <promtact/cli/word.hpp>
 
 #include "events_internal.hpp"
 

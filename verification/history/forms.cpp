@@ -7,7 +7,7 @@
 #include <fmt/core.h>
 
 #include <promtact/base/text.hpp>
-#include <promtact/harness/word.hpp>
+#include <promtact/cli/word.hpp>
 
 #include "encoding_internal.hpp"
 #include "forms_internal.hpp"

@@ -6,7 +6,7 @@
 
 #include <fmt/core.h>
 
-#include <promtact/harness/word.hpp>
+#include <promtact/cli/word.hpp>
 #include <promtact/history/workload.hpp>
 
 #include "log_events_internal.hpp"

@@ -5,7 +5,7 @@
 
 #include <fmt/core.h>
 
-#include <promtact/harness/word.hpp>
+#include <promtact/cli/word.hpp>
 
 #include "pairing_internal.hpp"
 #include "wording_internal.hpp"

@@ -6,7 +6,7 @@
 
 #include <fmt/core.h>
 
-#include <promtact/base/markup.hpp>
+#include <promtact/base/text/markup.hpp>
 #include <promtact/history/report.hpp>
 #include <promtact/lin/lanes.hpp>
 

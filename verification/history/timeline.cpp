@@ -8,8 +8,8 @@
 
 #include <fmt/core.h>
 
-#include <promtact/base/chart_axis.hpp>
-#include <promtact/base/markup.hpp>
+#include <promtact/base/text/chart_axis.hpp>
+#include <promtact/base/text/markup.hpp>
 
 #include "timeline_internal.hpp"
 #include "wording_internal.hpp"

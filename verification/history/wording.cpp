@@ -6,7 +6,7 @@
 
 #include <fmt/core.h>
 
-#include <promtact/harness/word.hpp>
+#include <promtact/cli/word.hpp>
 
 #include "wording_internal.hpp"
 

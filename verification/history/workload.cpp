@@ -12,7 +12,7 @@
 #include <promtact/consistency/isolation.hpp>
 #include <promtact/consistency/queue.hpp>
 #include <promtact/consistency/set.hpp>
-#include <promtact/harness/word.hpp>
+#include <promtact/cli/word.hpp>
 
 #include "encoding_internal.hpp"
 #include "wording_internal.hpp"

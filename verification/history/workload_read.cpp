@@ -12,7 +12,7 @@
 #include <fmt/core.h>
 
 #include <promtact/base/history.hpp>
-#include <promtact/harness/word.hpp>
+#include <promtact/cli/word.hpp>
 
 #include "encoding_internal.hpp"
 #include "models_internal.hpp"

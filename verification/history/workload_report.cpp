@@ -11,7 +11,7 @@
 
 #include <fmt/core.h>
 
-#include <promtact/base/markup.hpp>
+#include <promtact/base/text/markup.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/consistency/isolation.hpp>
 #include <promtact/lin/lanes.hpp>

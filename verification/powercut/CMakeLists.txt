@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright the Promtact authors
-promtact_library(durability UNIT verification/powercut/command
+promtact_library(durability UNIT verification/powercut
   SOURCES plan.cpp recheck.cpp rootless.cpp run.cpp search.cpp session.cpp verdict.cpp
           backend/fuse_backend.cpp backend/ptrace_backend.cpp backend/refusals.cpp backend/workspace.cpp
           confirm/attempts.cpp confirm/confirm.cpp confirm/real_failures.cpp confirm/rerun.cpp

@@ -11,10 +11,10 @@
 
 #include <gmock/gmock.h>
 
-#include <promtact/base/list_directory.hpp>
-#include <promtact/base/process.hpp>
-#include <promtact/base/read_file.hpp>
-#include <promtact/powercut/volume.hpp>
+#include <promtact/base/os/list_directory.hpp>
+#include <promtact/base/os/process.hpp>
+#include <promtact/base/os/read_file.hpp>
+#include <promtact/block/volume.hpp>
 
 #include "eventually.hpp"
 #include "temporary_directory.hpp"

@@ -3,7 +3,7 @@
 //
 // Any bytes as the file of `promtact powercut`. What is accepted is saved and read back unchanged.
 // The same bytes are also a file of accepted causes, and the name of a file in a cause.
-#include <promtact/durability/plan.hpp>
+#include <promtact/powercut/plan.hpp>
 
 #include "explain/accepted_internal.hpp"
 

@@ -9,11 +9,11 @@
 
 #include <promtact/base/durations.hpp>
 #include <promtact/base/json_reader.hpp>
-#include <promtact/base/json_writer.hpp>
-#include <promtact/base/read_file.hpp>
-#include <promtact/base/shell_word.hpp>
+#include <promtact/base/text/json_writer.hpp>
+#include <promtact/base/os/read_file.hpp>
+#include <promtact/base/text/shell_word.hpp>
 #include <promtact/base/text.hpp>
-#include <promtact/durability/plan.hpp>
+#include <promtact/powercut/plan.hpp>
 #include <promtact/sandbox/volumes.hpp>
 
 #include "verdict_internal.hpp"

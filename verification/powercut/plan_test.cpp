@@ -7,7 +7,7 @@
 #include <gmock/gmock.h>
 
 #include <promtact/base/choice.hpp>
-#include <promtact/durability/plan.hpp>
+#include <promtact/powercut/plan.hpp>
 
 namespace promtact::durability {
 namespace plan_test {

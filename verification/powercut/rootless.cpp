@@ -10,8 +10,8 @@
 #include <unistd.h>
 
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/kernel_text.hpp>
-#include <promtact/durability/rootless.hpp>
+#include <promtact/base/host/kernel_text.hpp>
+#include <promtact/powercut/rootless.hpp>
 #include <promtact/sandbox/rootless.hpp>
 
 #include "machine/commands_internal.hpp"

@@ -2,7 +2,7 @@
 // Copyright the Promtact authors
 #include <promtact/base/counted.hpp>
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/list_directory.hpp>
+#include <promtact/base/os/list_directory.hpp>
 
 #include "cuts/sampler_internal.hpp"
 #include "explain/baseline_internal.hpp"

@@ -5,8 +5,8 @@
 #include <utility>
 
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/job_limits.hpp>
-#include <promtact/base/list_directory.hpp>
+#include <promtact/base/host/job_limits.hpp>
+#include <promtact/base/os/list_directory.hpp>
 
 #include "confirm/real_failures_internal.hpp"
 #include "explain/baseline_internal.hpp"

@@ -10,7 +10,7 @@
 
 #include <promtact/base/atomic_file.hpp>
 #include <promtact/base/json_reader.hpp>
-#include <promtact/posix/mount.hpp>
+#include <promtact/crash_model/mount.hpp>
 
 #include "command_fixture_internal.hpp"
 

@@ -3,9 +3,9 @@
 #include <algorithm>
 
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/shell_word.hpp>
+#include <promtact/base/text/shell_word.hpp>
 #include <promtact/base/text.hpp>
-#include <promtact/posix/mount.hpp>
+#include <promtact/crash_model/mount.hpp>
 
 #include "session_internal.hpp"
 #include "trial/rig_internal.hpp"

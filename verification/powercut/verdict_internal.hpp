@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include <promtact/durability/runner.hpp>
+#include <promtact/powercut/runner.hpp>
 
 namespace promtact::durability {
 

@@ -14,7 +14,7 @@
 #include <promtact/base/bytes.hpp>
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/numbers.hpp>
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/read_file.hpp>
 #include <promtact/sandbox/delivery.hpp>
 
 #include "root_path_internal.hpp"

@@ -7,7 +7,7 @@
 #include <sys/file.h>
 #include <sys/xattr.h>
 
-#include <promtact/base/list_directory.hpp>
+#include <promtact/base/os/list_directory.hpp>
 #include <promtact/base/unique_fd.hpp>
 #include <promtact/sandbox/host_file.hpp>
 

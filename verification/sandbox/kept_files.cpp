@@ -2,7 +2,7 @@
 // Copyright the Promtact authors
 #include <unistd.h>
 
-#include <promtact/base/private_files.hpp>
+#include <promtact/base/os/private_files.hpp>
 #include <promtact/sandbox/delivery.hpp>
 
 namespace promtact::sandbox {

@@ -14,7 +14,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include <promtact/base/job_limits.hpp>
+#include <promtact/base/host/job_limits.hpp>
 #include <promtact/sandbox/launch.hpp>
 #include <promtact/sandbox/pid_namespace.hpp>
 

@@ -12,10 +12,10 @@
 
 #include <promtact/base/atomic_file.hpp>
 #include <promtact/base/bytes.hpp>
-#include <promtact/base/kernel_text.hpp>
-#include <promtact/base/list_directory.hpp>
-#include <promtact/base/read_file.hpp>
-#include <promtact/chaos/machine.hpp>
+#include <promtact/base/host/kernel_text.hpp>
+#include <promtact/base/os/list_directory.hpp>
+#include <promtact/base/os/read_file.hpp>
+#include <promtact/sandbox/machine.hpp>
 #include <promtact/sandbox/cover.hpp>
 
 #include "root_path_internal.hpp"

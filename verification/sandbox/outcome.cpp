@@ -7,8 +7,8 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-#include <promtact/chaos/sandbox.hpp>
-#include <promtact/chaos/verdict.hpp>
+#include <promtact/sandbox/sandbox.hpp>
+#include <promtact/sandbox/verdict.hpp>
 
 namespace promtact::chaos {
 

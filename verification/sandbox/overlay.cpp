@@ -11,8 +11,8 @@
 #include <unistd.h>
 
 #include <promtact/base/durations.hpp>
-#include <promtact/base/list_directory.hpp>
-#include <promtact/chaos/machine.hpp>
+#include <promtact/base/os/list_directory.hpp>
+#include <promtact/sandbox/machine.hpp>
 #include <promtact/sandbox/host_file.hpp>
 
 #include "overlay_mounts_internal.hpp"

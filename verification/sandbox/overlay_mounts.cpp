@@ -11,9 +11,9 @@
 
 #include <fmt/format.h>
 
-#include <promtact/base/kernel_text.hpp>
-#include <promtact/base/list_directory.hpp>
-#include <promtact/base/mount_table.hpp>
+#include <promtact/base/host/kernel_text.hpp>
+#include <promtact/base/os/list_directory.hpp>
+#include <promtact/base/host/mount_table.hpp>
 #include <promtact/sandbox/host_file.hpp>
 
 #include "overlay_mounts_internal.hpp"

@@ -16,8 +16,8 @@
 
 #include <linux/magic.h>
 
-#include <promtact/base/kernel_text.hpp>
-#include <promtact/chaos/machine.hpp>
+#include <promtact/base/host/kernel_text.hpp>
+#include <promtact/sandbox/machine.hpp>
 #include <promtact/sandbox/pid_namespace.hpp>
 
 namespace promtact::sandbox {

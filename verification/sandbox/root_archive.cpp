@@ -19,7 +19,7 @@
 #include <sys/xattr.h>
 
 #include <promtact/base/atomic_file.hpp>
-#include <promtact/base/list_directory.hpp>
+#include <promtact/base/os/list_directory.hpp>
 #include <promtact/base/sha256.hpp>
 #include <promtact/sandbox/rootless.hpp>
 

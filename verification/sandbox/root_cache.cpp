@@ -15,8 +15,8 @@
 #include <fmt/core.h>
 
 #include <promtact/base/atomic_file.hpp>
-#include <promtact/base/list_directory.hpp>
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/list_directory.hpp>
+#include <promtact/base/os/read_file.hpp>
 #include <promtact/base/sha256.hpp>
 #include <promtact/sandbox/root.hpp>
 #include <promtact/sandbox/rootless.hpp>

@@ -7,8 +7,8 @@
 #include <sys/utsname.h>
 
 #include <promtact/base/json_reader.hpp>
-#include <promtact/base/list_directory.hpp>
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/list_directory.hpp>
+#include <promtact/base/os/read_file.hpp>
 #include <promtact/base/sha256.hpp>
 #include <promtact/base/text.hpp>
 

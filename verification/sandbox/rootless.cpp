@@ -16,7 +16,7 @@
 
 #include <promtact/base/atomic_file.hpp>
 #include <promtact/base/bytes.hpp>
-#include <promtact/base/list_directory.hpp>
+#include <promtact/base/os/list_directory.hpp>
 #include <promtact/sandbox/pid_namespace.hpp>
 #include <promtact/sandbox/rootless.hpp>
 

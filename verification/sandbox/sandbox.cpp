@@ -14,8 +14,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include <promtact/base/kill_point.hpp>
-#include <promtact/chaos/sandbox.hpp>
+#include <promtact/base/os/kill_point.hpp>
+#include <promtact/sandbox/sandbox.hpp>
 #include <promtact/sandbox/pid_namespace.hpp>
 
 #include "process_tree_internal.hpp"

@@ -11,7 +11,7 @@
 
 #include <linux/magic.h>
 
-#include <promtact/base/list_directory.hpp>
+#include <promtact/base/os/list_directory.hpp>
 
 #include "root_path_internal.hpp"
 #include "upper_directory_internal.hpp"

@@ -10,7 +10,7 @@
 
 #include <linux/magic.h>
 
-#include <promtact/base/list_directory.hpp>
+#include <promtact/base/os/list_directory.hpp>
 #include <promtact/sandbox/rootless.hpp>
 #include <promtact/sandbox/volumes.hpp>
 

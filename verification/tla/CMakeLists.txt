@@ -12,10 +12,10 @@ foreach(file IN LISTS files)
 endforeach()
 file(CONFIGURE OUTPUT specification.inc CONTENT "@table@" @ONLY)
 
-promtact_library(model UNIT verification/model
-  SOURCES checks.cpp report.cpp runner.cpp tlc_output.cpp trace/recorder.cpp trace/traces.cpp
+promtact_library(model UNIT verification/tla/runner
+  SOURCES runner/checks.cpp runner/report.cpp runner/runner.cpp runner/tlc_output.cpp trace/recorder.cpp trace/traces.cpp
   DEPENDS promtact::base PRIVATE promtact::engine promtact::raft fmt::fmt)
 target_include_directories(promtact_model PRIVATE "${CMAKE_CURRENT_BINARY_DIR}")
 promtact_cold(promtact_model)
-promtact_test(model FILES model_test.cpp DEPENDS promtact::model)
-promtact_fuzz(model tlc_output_fuzz.cpp DEPENDS promtact::model)
+promtact_test(model FILES runner/model_test.cpp DEPENDS promtact::model)
+promtact_fuzz(model runner/tlc_output_fuzz.cpp DEPENDS promtact::model)

@@ -5,7 +5,7 @@
 #include <cerrno>
 #include <memory>
 
-#include <promtact/base/huge_pages.hpp>
+#include <promtact/base/os/huge_pages.hpp>
 #include <promtact/wal/scan.hpp>
 
 #include "io_result_internal.hpp"

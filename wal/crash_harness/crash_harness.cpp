@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cstring>
 
-#include <promtact/wal/testing/crash_harness.hpp>
+#include <promtact/crash_harness/crash_harness.hpp>
 
 #include "core/open_frame_internal.hpp"
 

@@ -12,8 +12,8 @@
 #include <unistd.h>
 
 #include <promtact/base/assert.hpp>
-#include <promtact/base/kill_point.hpp>
-#include <promtact/base/sys.hpp>
+#include <promtact/base/os/kill_point.hpp>
+#include <promtact/base/os/sys.hpp>
 #include <promtact/uring/aligned_buffer.hpp>
 #include <promtact/uring/direct_file.hpp>
 #include <promtact/wal/direct_log.hpp>

@@ -11,8 +11,8 @@
 
 #include <gtest/gtest.h>
 
-#include <promtact/base/kill_point.hpp>
-#include <promtact/base/sys.hpp>
+#include <promtact/base/os/kill_point.hpp>
+#include <promtact/base/os/sys.hpp>
 #include <promtact/uring/testing/fake_ring.hpp>
 
 #include "direct_log_fixture_internal.hpp"

@@ -7,7 +7,7 @@
 #include <sys/stat.h>
 
 #include <promtact/base/assert.hpp>
-#include <promtact/base/sys.hpp>
+#include <promtact/base/os/sys.hpp>
 #include <promtact/uring/aligned_buffer.hpp>
 
 #include "direct_reader_internal.hpp"

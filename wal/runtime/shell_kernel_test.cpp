@@ -9,8 +9,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include <promtact/base/block_device.hpp>
-#include <promtact/base/disk_watch.hpp>
+#include <promtact/base/host/block_device.hpp>
+#include <promtact/base/host/disk_watch.hpp>
 #include <promtact/base/error_text.hpp>
 #include <promtact/wal/log.hpp>
 

@@ -16,7 +16,7 @@
 #include <gtest/gtest.h>
 
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/sys.hpp>
+#include <promtact/base/os/sys.hpp>
 #include <promtact/wal/log.hpp>
 
 #include "confined.hpp"

@@ -6,7 +6,7 @@
 
 #include <promtact/base/bytes.hpp>
 #include <promtact/base/crc32c.hpp>
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/read_file.hpp>
 
 #include "snapshot_fixture_internal.hpp"
 

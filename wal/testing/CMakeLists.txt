@@ -2,7 +2,7 @@
 # Copyright the Promtact authors
 #
 # The enumeration of crash images: a library, since a gate runs it too.
-promtact_library(wal_crash UNIT wal SOURCES crash_harness.cpp DEPENDS promtact::wal)
+promtact_library(wal_crash UNIT wal SOURCES ../crash_harness/crash_harness.cpp DEPENDS promtact::wal)
 
 if(NOT PROMTACT_KERNEL)
   return()

@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include <promtact/base/disk_model.hpp>
+#include <promtact/base/storage/disk_model.hpp>
 #include <promtact/base/file_storage.hpp>
 #include <promtact/uring/uring_storage.hpp>
 #include <promtact/wal/fault_storage.hpp>

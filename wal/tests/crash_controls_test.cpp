@@ -9,7 +9,7 @@
 
 #include <promtact/base/bytes.hpp>
 #include <promtact/base/crc32c.hpp>
-#include <promtact/wal/testing/crash_harness.hpp>
+#include <promtact/crash_harness/crash_harness.hpp>
 
 #include "testing/log_driver.hpp"
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include <promtact/base/base64.hpp>
+#include <promtact/base/text/base64.hpp>
 #include <promtact/wal/export.hpp>
 
 namespace promtact::wal {

@@ -5,7 +5,7 @@
 #include <gtest/gtest.h>
 
 #include <promtact/base/file_storage.hpp>
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/read_file.hpp>
 #include <promtact/wal/snapshot_store.hpp>
 
 #include "temporary_directory.hpp"

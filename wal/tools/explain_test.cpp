@@ -7,7 +7,7 @@
 
 #include <gtest/gtest.h>
 
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/read_file.hpp>
 #include <promtact/wal/explain.hpp>
 
 #include "test_paths.hpp"

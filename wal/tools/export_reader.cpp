@@ -7,7 +7,7 @@
 #include <promtact/base/bytes.hpp>
 #include <promtact/base/crc32c.hpp>
 #include <promtact/base/json_reader.hpp>
-#include <promtact/base/user_text.hpp>
+#include <promtact/base/text/user_text.hpp>
 #include <promtact/wal/export.hpp>
 
 namespace promtact::wal {

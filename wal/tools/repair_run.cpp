@@ -8,7 +8,7 @@
 #include <cstring>
 
 #include <promtact/base/assert.hpp>
-#include <promtact/base/split_storage.hpp>
+#include <promtact/base/storage/split_storage.hpp>
 #include <promtact/wal/fill.hpp>
 #include <promtact/wal/repair.hpp>
 #include <promtact/wal/staged_log.hpp>

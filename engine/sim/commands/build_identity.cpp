@@ -8,8 +8,8 @@
 
 #include <link.h>
 
-#include <promtact/base/file_inputs.hpp>
-#include <promtact/base/process.hpp>
+#include <promtact/trace/file_inputs.hpp>
+#include <promtact/base/os/process.hpp>
 #include <promtact/base/trace_hash.hpp>
 
 #include "build_identity_internal.hpp"

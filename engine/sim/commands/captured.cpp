@@ -13,12 +13,12 @@
 #include <unistd.h>
 
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/shell_word.hpp>
+#include <promtact/base/text/shell_word.hpp>
 #include <promtact/base/unique_fd.hpp>
 #include <promtact/sim/captured.hpp>
 
 #include "command_common_internal.hpp"
-#include "processes_internal.hpp"
+#include "run/processes_internal.hpp"
 
 namespace promtact::sim {
 namespace {

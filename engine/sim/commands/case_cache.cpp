@@ -3,12 +3,12 @@
 #include <map>
 #include <span>
 
-#include <promtact/base/list_directory.hpp>
-#include <promtact/harness/outputs.hpp>
+#include <promtact/base/os/list_directory.hpp>
+#include <promtact/cli/outputs.hpp>
 
 #include "case_cache_internal.hpp"
 #include "command_common_internal.hpp"
-#include "user_cache_internal.hpp"
+#include "run/user_cache_internal.hpp"
 
 namespace promtact::sim {
 

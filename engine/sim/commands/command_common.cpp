@@ -11,16 +11,16 @@
 
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/numbers.hpp>
-#include <promtact/base/read_file.hpp>
-#include <promtact/base/shell_word.hpp>
+#include <promtact/base/os/read_file.hpp>
+#include <promtact/base/text/shell_word.hpp>
 #include <promtact/scenario/read_scenario.hpp>
 #include <promtact/sim/crash.hpp>
 
 #include "command_common_internal.hpp"
-#include "crash_handler_internal.hpp"
-#include "crash_probe_internal.hpp"
+#include "run/crash_handler_internal.hpp"
+#include "run/crash_probe_internal.hpp"
 #include "program/program_internal.hpp"
-#include "step_watch_internal.hpp"
+#include "run/step_watch_internal.hpp"
 
 namespace promtact::sim {
 namespace {

@@ -9,13 +9,13 @@
 #include <vector>
 
 #include <promtact/base/result.hpp>
-#include <promtact/harness/flags.hpp>
-#include <promtact/harness/long_run.hpp>
+#include <promtact/cli/flags.hpp>
+#include <promtact/cli/long_run.hpp>
 #include <promtact/sim/check_scenario.hpp>
 #include <promtact/sim/recording.hpp>
 #include <promtact/sim/sim_main.hpp>
 
-#include "report_internal.hpp"
+#include "report/report_internal.hpp"
 
 namespace promtact::sim {
 

@@ -10,7 +10,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include <promtact/harness/long_run.hpp>
+#include <promtact/cli/long_run.hpp>
 #include <promtact/scenario/read_scenario.hpp>
 #include <promtact/sim/recording.hpp>
 #include <promtact/sim/sim_main.hpp>

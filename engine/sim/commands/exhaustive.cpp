@@ -9,9 +9,9 @@
 
 #include <promtact/base/clock.hpp>
 #include <promtact/base/durations.hpp>
-#include <promtact/base/progress.hpp>
-#include <promtact/base/shell_word.hpp>
-#include <promtact/harness/outputs.hpp>
+#include <promtact/base/os/progress.hpp>
+#include <promtact/base/text/shell_word.hpp>
+#include <promtact/cli/outputs.hpp>
 
 #include "command_common_internal.hpp"
 #include "exhaustive_internal.hpp"

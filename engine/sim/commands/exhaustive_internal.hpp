@@ -7,7 +7,7 @@
 #include <string>
 #include <string_view>
 
-#include <promtact/harness/conclusion.hpp>
+#include <promtact/cli/conclusion.hpp>
 #include <promtact/sim/search.hpp>
 #include <promtact/sim/sim_main.hpp>
 

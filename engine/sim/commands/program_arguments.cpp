@@ -8,11 +8,11 @@
 
 #include <fmt/format.h>
 
-#include <promtact/base/process.hpp>
-#include <promtact/base/shell_word.hpp>
+#include <promtact/base/os/process.hpp>
+#include <promtact/base/text/shell_word.hpp>
 
 #include "program_arguments_internal.hpp"
-#include "report_internal.hpp"
+#include "report/report_internal.hpp"
 
 namespace promtact::sim {
 namespace {

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include <promtact/base/result.hpp>
-#include <promtact/harness/flags.hpp>
+#include <promtact/cli/flags.hpp>
 #include <promtact/sim/sim_main.hpp>
 
 #include "program/program_internal.hpp"

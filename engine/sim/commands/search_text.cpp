@@ -5,7 +5,7 @@
 #include <fmt/format.h>
 
 #include "exhaustive_internal.hpp"
-#include "report_internal.hpp"
+#include "report/report_internal.hpp"
 
 namespace promtact::sim {
 namespace {

@@ -9,7 +9,7 @@
 
 #include <fmt/format.h>
 
-#include <promtact/base/env.hpp>
+#include <promtact/base/os/env.hpp>
 #include <promtact/base/numbers.hpp>
 
 #include "shard_internal.hpp"

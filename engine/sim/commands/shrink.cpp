@@ -4,11 +4,11 @@
 // shrink: reduces a failing run, prints its trace and saves it.
 #include <fmt/format.h>
 
-#include <promtact/base/shell_word.hpp>
-#include <promtact/harness/outputs.hpp>
+#include <promtact/base/text/shell_word.hpp>
+#include <promtact/cli/outputs.hpp>
 
 #include "program_arguments_internal.hpp"
-#include "small_case_internal.hpp"
+#include "shrink/small_case_internal.hpp"
 
 namespace promtact::sim {
 namespace {

@@ -6,10 +6,10 @@
 #include <unistd.h>
 
 #include <promtact/base/assert.hpp>
-#include <promtact/harness/umbrella.hpp>
+#include <promtact/cli/umbrella.hpp>
 #include <promtact/sim/sim_main.hpp>
 
-#include "commands/command_common_internal.hpp"
+#include "command_common_internal.hpp"
 
 namespace promtact::sim {
 namespace {

@@ -5,15 +5,15 @@
 #include <fmt/format.h>
 
 #include <promtact/base/numbers.hpp>
-#include <promtact/base/shell_word.hpp>
-#include <promtact/harness/outputs.hpp>
+#include <promtact/base/text/shell_word.hpp>
+#include <promtact/cli/outputs.hpp>
 #include <promtact/sim/twin.hpp>
 #include <promtact/sim/viewer.hpp>
 
 #include "program_arguments_internal.hpp"
-#include "small_case_internal.hpp"
-#include "step_watch_internal.hpp"
-#include "suspects_internal.hpp"
+#include "shrink/small_case_internal.hpp"
+#include "run/step_watch_internal.hpp"
+#include "report/suspects_internal.hpp"
 
 namespace promtact::sim {
 namespace {

@@ -14,11 +14,11 @@
 
 #include <promtact/base/clock.hpp>
 #include <promtact/base/durations.hpp>
-#include <promtact/base/job_limits.hpp>
+#include <promtact/base/host/job_limits.hpp>
 #include <promtact/base/numbers.hpp>
-#include <promtact/base/progress.hpp>
-#include <promtact/base/shell_word.hpp>
-#include <promtact/harness/outputs.hpp>
+#include <promtact/base/os/progress.hpp>
+#include <promtact/base/text/shell_word.hpp>
+#include <promtact/cli/outputs.hpp>
 #include <promtact/scenario/read_scenario.hpp>
 #include <promtact/sim/crash.hpp>
 #include <promtact/sim/sweep.hpp>
@@ -26,15 +26,15 @@
 
 #include "build_identity_internal.hpp"
 #include "case_cache_internal.hpp"
-#include "case_edits_internal.hpp"
+#include "shrink/case_edits_internal.hpp"
 #include "command_common_internal.hpp"
-#include "cpu_time_internal.hpp"
+#include "shrink/cpu_time_internal.hpp"
 #include "exhaustive_internal.hpp"
-#include "failure_groups_internal.hpp"
-#include "needed_faults_internal.hpp"
+#include "sweep/failure_groups_internal.hpp"
+#include "shrink/needed_faults_internal.hpp"
 #include "program_arguments_internal.hpp"
 #include "shard_internal.hpp"
-#include "smallest_failure_internal.hpp"
+#include "shrink/smallest_failure_internal.hpp"
 #include "sweep_ending_internal.hpp"
 #include "sweep_flags_internal.hpp"
 #include "sweep_text_internal.hpp"

@@ -3,12 +3,12 @@
 #include <cstdio>
 #include <filesystem>
 
-#include <promtact/harness/long_run.hpp>
-#include <promtact/harness/outputs.hpp>
+#include <promtact/cli/long_run.hpp>
+#include <promtact/cli/outputs.hpp>
 #include <promtact/sim/shard.hpp>
 
 #include "command_common_internal.hpp"
-#include "failure_groups_internal.hpp"
+#include "sweep/failure_groups_internal.hpp"
 #include "sweep_ending_internal.hpp"
 #include "sweep_text_internal.hpp"
 

@@ -7,7 +7,7 @@
 #include <chrono>
 
 #include <promtact/base/clock.hpp>
-#include <promtact/harness/conclusion.hpp>
+#include <promtact/cli/conclusion.hpp>
 #include <promtact/sim/sweep.hpp>
 
 #include "sweep_flags_internal.hpp"

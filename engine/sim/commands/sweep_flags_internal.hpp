@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
-#include <promtact/harness/conclusion.hpp>
-#include <promtact/harness/flags.hpp>
+#include <promtact/cli/conclusion.hpp>
+#include <promtact/cli/flags.hpp>
 #include <promtact/sim/sim_main.hpp>
 #include <promtact/sim/sweep.hpp>
 

@@ -8,7 +8,7 @@
 #include <type_traits>
 
 #include <promtact/base/numbers.hpp>
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/read_file.hpp>
 #include <promtact/sim/search.hpp>
 
 namespace promtact::sim {

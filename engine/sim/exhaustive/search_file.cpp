@@ -7,7 +7,7 @@
 #include <promtact/scenario/read_scenario.hpp>
 #include <promtact/sim/search.hpp>
 
-#include "report_internal.hpp"
+#include "report/report_internal.hpp"
 
 namespace promtact::sim {
 namespace {

@@ -5,7 +5,7 @@
 #include <string>
 #include <utility>
 
-#include "call_log_internal.hpp"
+#include "run/call_log_internal.hpp"
 #include "host_internal.hpp"
 #include "server_internal.hpp"
 

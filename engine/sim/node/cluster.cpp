@@ -7,7 +7,7 @@
 
 #include "host_internal.hpp"
 #include "invariants_internal.hpp"
-#include "program/oversight_internal.hpp"
+#include "supervisor/supervisor_internal.hpp"
 #include "read_coverage_internal.hpp"
 #include "server_internal.hpp"
 

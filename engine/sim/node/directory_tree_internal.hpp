@@ -8,7 +8,7 @@
 #include <set>
 #include <string_view>
 
-#include <promtact/base/disk_model.hpp>
+#include <promtact/base/storage/disk_model.hpp>
 
 namespace promtact::sim::detail {
 

@@ -8,10 +8,10 @@
 
 #include <promtact/sim/workloads.hpp>
 
-#include "coverage_internal.hpp"
+#include "sweep/coverage_internal.hpp"
 #include "host_internal.hpp"
 #include "invariants_internal.hpp"
-#include "program/kills_internal.hpp"
+#include "supervisor/kills_internal.hpp"
 #include "server_internal.hpp"
 
 namespace promtact::sim {

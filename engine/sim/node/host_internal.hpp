@@ -18,10 +18,10 @@
 
 #include <promtact/sim/node.hpp>
 
-#include "call_log_internal.hpp"
+#include "run/call_log_internal.hpp"
 #include "disk_internal.hpp"
 #include "fiber_internal.hpp"
-#include "host_inputs_internal.hpp"
+#include "determinism/host_inputs_internal.hpp"
 #include "later_answers_internal.hpp"
 #include "outcomes_internal.hpp"
 #include "progress_internal.hpp"

@@ -7,7 +7,7 @@
 
 #include <fmt/format.h>
 
-#include "coverage_internal.hpp"
+#include "sweep/coverage_internal.hpp"
 #include "invariants_internal.hpp"
 
 namespace promtact::sim::detail {

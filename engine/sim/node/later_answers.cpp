@@ -7,7 +7,7 @@
 
 #include <promtact/base/assert.hpp>
 
-#include "forwarding_session_internal.hpp"
+#include "run/forwarding_session_internal.hpp"
 #include "later_answers_internal.hpp"
 #include "outcomes_internal.hpp"
 

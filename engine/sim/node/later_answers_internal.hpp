@@ -17,7 +17,7 @@
 
 #include <promtact/sim/session.hpp>
 
-#include "call_log_internal.hpp"
+#include "run/call_log_internal.hpp"
 
 namespace promtact::sim::detail {
 

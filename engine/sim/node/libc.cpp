@@ -17,7 +17,7 @@
 #include <sys/times.h>
 #include <unistd.h>
 
-#include "host_inputs_internal.hpp"
+#include "determinism/host_inputs_internal.hpp"
 
 namespace promtact::sim::libc {
 namespace {

@@ -9,13 +9,13 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include <promtact/base/process.hpp>
+#include <promtact/base/os/process.hpp>
 #include <promtact/scenario/read_scenario.hpp>
 #include <promtact/sim/node.hpp>
 #include <promtact/sim/recording.hpp>
 #include <promtact/sim/testing/gtest.hpp>
 
-#include "forwarding_session_internal.hpp"
+#include "run/forwarding_session_internal.hpp"
 #include "skeleton/register/register.hpp"
 #include "temporary_directory.hpp"
 #include "test_paths.hpp"
@@ -293,7 +293,7 @@ TEST(Workload, ControlsTheShareAndSuccessOfCompareAndSets) {
 }
 
 TEST(GoogleTestHelper, TheRegisterTemplatePasses) {
-    const auto file = test_build_path("engine/sim/skeleton/register/scenario.json");
+    const auto file = test_build_path("harness/templates/register/scenario.json");
     const Protocol abd = node_protocol<abd::Register>("@PROJECT@", {.answer_within = 75});
     EXPECT_TRUE(sweep_passes(abd, file, {"--seeds", "10"}));
     EXPECT_FALSE(sweep_passes(abd, "absent.json"));

@@ -2,7 +2,7 @@
 // Copyright the Promtact authors
 #include <fmt/format.h>
 
-#include "call_log_internal.hpp"
+#include "run/call_log_internal.hpp"
 #include "outcomes_internal.hpp"
 
 namespace promtact::sim::detail {

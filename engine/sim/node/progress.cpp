@@ -7,7 +7,7 @@
 
 #include <promtact/base/assert.hpp>
 
-#include "forwarding_session_internal.hpp"
+#include "run/forwarding_session_internal.hpp"
 #include "progress_internal.hpp"
 
 namespace promtact::sim::detail {

@@ -15,8 +15,8 @@
 #include <promtact/sim/shrink.hpp>
 #include <promtact/sim/testing/gtest.hpp>
 
-#include "../active_time_internal.hpp"
-#include "../processes_internal.hpp"
+#include "run/active_time_internal.hpp"
+#include "run/processes_internal.hpp"
 #include "temporary_directory.hpp"
 
 namespace promtact::sim {

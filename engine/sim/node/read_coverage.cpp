@@ -8,7 +8,7 @@
 #include <promtact/sim/operations.hpp>
 #include <promtact/sim/run.hpp>
 
-#include "coverage_internal.hpp"
+#include "sweep/coverage_internal.hpp"
 #include "read_coverage_internal.hpp"
 
 namespace promtact::sim::detail {

@@ -7,11 +7,11 @@
 
 #include <fmt/format.h>
 
-#include <promtact/base/json_line.hpp>
-#include <promtact/harness/word.hpp>
+#include <promtact/base/text/json_line.hpp>
+#include <promtact/cli/word.hpp>
 
 #include "host_internal.hpp"
-#include "program/members_internal.hpp"
+#include "supervisor/members_internal.hpp"
 
 namespace promtact::sim {
 namespace {

@@ -11,7 +11,7 @@
 #include <promtact/sim/node.hpp>
 #include <promtact/sim/shrink.hpp>
 
-#include "../report_internal.hpp"
+#include "report/report_internal.hpp"
 
 namespace promtact::sim {
 namespace timed_failure_test {

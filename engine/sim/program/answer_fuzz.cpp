@@ -8,9 +8,9 @@
 #include <string_view>
 
 #include <promtact/base/assert.hpp>
-#include <promtact/base/base64.hpp>
-#include <promtact/base/json_line.hpp>
-#include <promtact/harness/word.hpp>
+#include <promtact/base/text/base64.hpp>
+#include <promtact/base/text/json_line.hpp>
+#include <promtact/cli/word.hpp>
 #include <promtact/sim/program_wire.hpp>
 
 #include "plain_json_internal.hpp"

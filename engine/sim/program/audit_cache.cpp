@@ -11,14 +11,14 @@
 #include <unistd.h>
 
 #include <promtact/base/atomic_file.hpp>
-#include <promtact/base/env.hpp>
-#include <promtact/base/process.hpp>
-#include <promtact/base/procfs.hpp>
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/env.hpp>
+#include <promtact/base/os/process.hpp>
+#include <promtact/base/host/procfs.hpp>
+#include <promtact/base/os/read_file.hpp>
 #include <promtact/base/unique_fd.hpp>
 
 #include "audit_cache_internal.hpp"
-#include "user_cache_internal.hpp"
+#include "run/user_cache_internal.hpp"
 
 namespace promtact::sim::program {
 namespace {

@@ -8,7 +8,7 @@
 #include <filesystem>
 #include <optional>
 
-#include <promtact/base/file_inputs.hpp>
+#include <promtact/trace/file_inputs.hpp>
 
 #include "program_internal.hpp"
 

@@ -18,13 +18,13 @@
 
 #include <fmt/format.h>
 
-#include <promtact/base/env.hpp>
+#include <promtact/base/os/env.hpp>
 #include <promtact/sim/program_wire.hpp>
 
-#include "active_time_internal.hpp"
+#include "run/active_time_internal.hpp"
 #include "child_internal.hpp"
-#include "host_inputs_internal.hpp"
-#include "step_watch_internal.hpp"
+#include "determinism/host_inputs_internal.hpp"
+#include "run/step_watch_internal.hpp"
 
 namespace promtact::sim::program {
 namespace {

@@ -12,9 +12,9 @@
 #include <string_view>
 #include <vector>
 
-#include <promtact/base/clock_tracer.hpp>
-#include <promtact/base/file_inputs.hpp>
-#include <promtact/base/process.hpp>
+#include <promtact/trace/clock_tracer.hpp>
+#include <promtact/trace/file_inputs.hpp>
+#include <promtact/base/os/process.hpp>
 #include <promtact/base/result.hpp>
 #include <promtact/base/unique_fd.hpp>
 

@@ -13,8 +13,8 @@
 
 #include <fmt/format.h>
 
-#include <promtact/base/pass_descriptor.hpp>
-#include <promtact/base/procfs.hpp>
+#include <promtact/base/os/pass_descriptor.hpp>
+#include <promtact/base/host/procfs.hpp>
 
 #include "confinement_internal.hpp"
 

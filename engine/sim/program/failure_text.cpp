@@ -5,7 +5,7 @@
 #include <fmt/format.h>
 
 #include <promtact/base/text.hpp>
-#include <promtact/harness/word.hpp>
+#include <promtact/cli/word.hpp>
 
 #include "failure_text_internal.hpp"
 

@@ -9,7 +9,7 @@
 
 #include <fmt/format.h>
 
-#include <promtact/base/list_directory.hpp>
+#include <promtact/base/os/list_directory.hpp>
 
 #include "run_internal.hpp"
 

@@ -8,12 +8,12 @@
 #include <fmt/compile.h>
 #include <fmt/format.h>
 
-#include <promtact/base/base64.hpp>
-#include <promtact/base/json_line.hpp>
-#include <promtact/harness/word.hpp>
+#include <promtact/base/text/base64.hpp>
+#include <promtact/base/text/json_line.hpp>
+#include <promtact/cli/word.hpp>
 #include <promtact/sim/workloads.hpp>
 
-#include "kills_internal.hpp"
+#include "supervisor/kills_internal.hpp"
 #include "node/host_internal.hpp"
 #include "own_workload_internal.hpp"
 #include "run_internal.hpp"

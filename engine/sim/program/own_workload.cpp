@@ -7,7 +7,7 @@
 
 #include <fmt/format.h>
 
-#include <promtact/base/json_line.hpp>
+#include <promtact/base/text/json_line.hpp>
 #include <promtact/sim/model.hpp>
 
 #include "own_workload_internal.hpp"

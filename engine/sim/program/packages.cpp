@@ -10,11 +10,11 @@
 #include <fmt/format.h>
 
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/read_file.hpp>
 #include <promtact/base/trace_hash.hpp>
 #include <promtact/sim/packages.hpp>
 
-#include "user_cache_internal.hpp"
+#include "run/user_cache_internal.hpp"
 
 namespace promtact::sim::program {
 namespace {

@@ -7,12 +7,12 @@
 
 #include <fmt/format.h>
 
-#include <promtact/base/env.hpp>
-#include <promtact/base/job_limits.hpp>
-#include <promtact/base/registers.hpp>
+#include <promtact/base/os/env.hpp>
+#include <promtact/base/host/job_limits.hpp>
+#include <promtact/trace/registers.hpp>
 #include <promtact/sim/packages.hpp>
 
-#include "forwarding_session_internal.hpp"
+#include "run/forwarding_session_internal.hpp"
 #include "run_internal.hpp"
 
 namespace promtact::sim::program {

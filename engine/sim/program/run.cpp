@@ -11,11 +11,11 @@
 #include <promtact/base/assert.hpp>
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/text.hpp>
-#include <promtact/harness/word.hpp>
+#include <promtact/cli/word.hpp>
 
 #include "failure_text_internal.hpp"
 #include "run_internal.hpp"
-#include "step_watch_internal.hpp"
+#include "run/step_watch_internal.hpp"
 
 namespace promtact::sim::program {
 namespace {

@@ -6,11 +6,11 @@
 
 #include <fmt/format.h>
 
-#include <promtact/base/base64.hpp>
-#include <promtact/base/json_line.hpp>
-#include <promtact/base/model_storage.hpp>
+#include <promtact/base/text/base64.hpp>
+#include <promtact/base/text/json_line.hpp>
+#include <promtact/base/storage/model_storage.hpp>
 #include <promtact/base/text.hpp>
-#include <promtact/harness/word.hpp>
+#include <promtact/cli/word.hpp>
 #include <promtact/sim/program_wire.hpp>
 
 #include "node/directory_tree_internal.hpp"

@@ -12,7 +12,7 @@
 #include <promtact/lin/earliest.hpp>
 #include <promtact/sim/clients.hpp>
 
-#include "step_watch_internal.hpp"
+#include "run/step_watch_internal.hpp"
 
 namespace promtact::sim {
 namespace {

@@ -7,7 +7,7 @@
 #include <promtact/base/numbers.hpp>
 #include <promtact/sim/protocol.hpp>
 
-#include "coverage_internal.hpp"
+#include "sweep/coverage_internal.hpp"
 #include "folds_internal.hpp"
 #include "report_internal.hpp"
 #include "stall_internal.hpp"

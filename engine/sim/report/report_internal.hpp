@@ -9,7 +9,7 @@
 #include <string>
 
 #include <promtact/base/json_reader.hpp>
-#include <promtact/base/json_writer.hpp>
+#include <promtact/base/text/json_writer.hpp>
 #include <promtact/sim/event_log.hpp>
 #include <promtact/sim/run.hpp>
 #include <promtact/sim/shrink.hpp>

@@ -17,15 +17,15 @@
 
 #include <promtact/base/assert.hpp>
 #include <promtact/base/unique_fd.hpp>
-#include <promtact/harness/long_run.hpp>
+#include <promtact/cli/long_run.hpp>
 #include <promtact/sim/apart.hpp>
 
-#include "cpu_time_internal.hpp"
-#include "forwarding_session_internal.hpp"
+#include "shrink/cpu_time_internal.hpp"
+#include "run/forwarding_session_internal.hpp"
 #include "node/progress_internal.hpp"
 #include "program/program_internal.hpp"
 #include "relevance_internal.hpp"
-#include "step_watch_internal.hpp"
+#include "run/step_watch_internal.hpp"
 #include "suspects_internal.hpp"
 
 namespace promtact::sim {

@@ -8,8 +8,8 @@
 #include <promtact/sim/event_log.hpp>
 #include <promtact/sim/viewer.hpp>
 
-#include "disk_recorder_internal.hpp"
-#include "step_watch_internal.hpp"
+#include "run/disk_recorder_internal.hpp"
+#include "run/step_watch_internal.hpp"
 #include "timeline_internal.hpp"
 
 namespace promtact::sim {

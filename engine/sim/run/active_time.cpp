@@ -8,12 +8,12 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-#include <promtact/base/kernel_text.hpp>
-#include <promtact/base/procfs.hpp>
+#include <promtact/base/host/kernel_text.hpp>
+#include <promtact/base/host/procfs.hpp>
 #include <promtact/base/unique_fd.hpp>
 
 #include "active_time_internal.hpp"
-#include "host_inputs_internal.hpp"
+#include "determinism/host_inputs_internal.hpp"
 
 namespace promtact::sim {
 namespace {

@@ -9,9 +9,9 @@
 
 #include <promtact/base/json_reader.hpp>
 #include <promtact/base/numbers.hpp>
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/read_file.hpp>
 #include <promtact/engine/adapter_errors.hpp>
-#include <promtact/harness/word.hpp>
+#include <promtact/cli/word.hpp>
 #include <promtact/sim/check_scenario.hpp>
 #include <promtact/sim/run.hpp>
 

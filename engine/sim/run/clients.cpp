@@ -7,7 +7,7 @@
 #include <promtact/sim/clients.hpp>
 
 #include "call_log_internal.hpp"
-#include "request_plan_internal.hpp"
+#include "shrink/request_plan_internal.hpp"
 
 namespace promtact::sim {
 namespace {

@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include <promtact/base/model_storage.hpp>
+#include <promtact/base/storage/model_storage.hpp>
 
 #include "disk_recorder_internal.hpp"
 #include "step_watch_internal.hpp"

@@ -6,7 +6,7 @@
 
 #include <promtact/base/assert.hpp>
 
-#include "case_edits_internal.hpp"
+#include "shrink/case_edits_internal.hpp"
 #include "link_order_internal.hpp"
 
 namespace promtact::sim {

@@ -17,7 +17,7 @@
 #include <promtact/sim/shrink.hpp>
 #include <promtact/sim/workloads.hpp>
 
-#include "report_internal.hpp"
+#include "report/report_internal.hpp"
 #include "testing/disk_register.hpp"
 
 namespace promtact::sim {

@@ -10,7 +10,7 @@
 #include <promtact/scenario/read_scenario.hpp>
 #include <promtact/sim/recording.hpp>
 
-#include "case_edits_internal.hpp"
+#include "shrink/case_edits_internal.hpp"
 #include "temporary_directory.hpp"
 #include "test_paths.hpp"
 #include "testing/chatter.hpp"

@@ -10,7 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include <promtact/base/env.hpp>
+#include <promtact/base/os/env.hpp>
 
 namespace promtact::sim {
 

@@ -11,13 +11,13 @@
 
 #include <promtact/base/assert.hpp>
 #include <promtact/base/unique_fd.hpp>
-#include <promtact/harness/long_run.hpp>
+#include <promtact/cli/long_run.hpp>
 #include <promtact/sim/apart.hpp>
 #include <promtact/sim/shrink.hpp>
 
 #include "case_edits_internal.hpp"
-#include "link_order_internal.hpp"
-#include "miniatures_internal.hpp"
+#include "run/link_order_internal.hpp"
+#include "scaled_scenarios_internal.hpp"
 #include "node/progress_internal.hpp"
 #include "program/program_internal.hpp"
 

@@ -12,7 +12,7 @@
 
 #include "case_edits_internal.hpp"
 #include "idle_gaps_internal.hpp"
-#include "link_order_internal.hpp"
+#include "run/link_order_internal.hpp"
 #include "liveness_premise_internal.hpp"
 #include "minimise_internal.hpp"
 #include "numbers_internal.hpp"

@@ -4,7 +4,7 @@
 #include <cstddef>
 #include <utility>
 
-#include "link_order_internal.hpp"
+#include "run/link_order_internal.hpp"
 #include "shrink_workload_internal.hpp"
 #include "simpler_scenario_internal.hpp"
 

@@ -8,12 +8,12 @@
 #include <fmt/format.h>
 
 #include <promtact/base/numbers.hpp>
-#include <promtact/base/shell_word.hpp>
+#include <promtact/base/text/shell_word.hpp>
 #include <promtact/sim/crash.hpp>
 
-#include "processes_internal.hpp"
+#include "run/processes_internal.hpp"
 #include "small_case_internal.hpp"
-#include "suspects_internal.hpp"
+#include "report/suspects_internal.hpp"
 
 namespace promtact::sim {
 namespace {

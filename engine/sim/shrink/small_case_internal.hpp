@@ -11,10 +11,10 @@
 #include <string>
 
 #include <promtact/base/clock.hpp>
-#include <promtact/base/progress.hpp>
+#include <promtact/base/os/progress.hpp>
 #include <promtact/sim/shrink.hpp>
 
-#include "command_common_internal.hpp"
+#include "commands/command_common_internal.hpp"
 
 namespace promtact::sim {
 

@@ -7,15 +7,15 @@
 
 #include "case_edits_internal.hpp"
 #include "cpu_time_internal.hpp"
-#include "link_order_internal.hpp"
+#include "run/link_order_internal.hpp"
 #include "liveness_premise_internal.hpp"
-#include "miniatures_internal.hpp"
+#include "scaled_scenarios_internal.hpp"
 #include "node/progress_internal.hpp"
 #include "program/child_internal.hpp"
 #include "program/program_internal.hpp"
 #include "shrink_once_internal.hpp"
 #include "simpler_scenario_internal.hpp"
-#include "slow_network_internal.hpp"
+#include "sweep/slow_network_internal.hpp"
 #include "smallest_failure_internal.hpp"
 
 namespace promtact::sim {

@@ -5,10 +5,10 @@
 
 #include <fmt/format.h>
 
-#include <promtact/harness/word.hpp>
+#include <promtact/cli/word.hpp>
 
 #include "observed_internal.hpp"
-#include "slow_network_internal.hpp"
+#include "sweep/slow_network_internal.hpp"
 
 namespace promtact::sim::program {
 namespace {

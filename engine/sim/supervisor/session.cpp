@@ -4,8 +4,8 @@
 // The session that ends a run for what its Oversight finds.
 #include <utility>
 
-#include "forwarding_session_internal.hpp"
-#include "oversight_internal.hpp"
+#include "run/forwarding_session_internal.hpp"
+#include "supervisor_internal.hpp"
 
 namespace promtact::sim::program {
 namespace {

@@ -5,8 +5,8 @@
 #include <fmt/format.h>
 
 #include "node/host_internal.hpp"
-#include "oversight_internal.hpp"
-#include "slow_network_internal.hpp"
+#include "supervisor_internal.hpp"
+#include "sweep/slow_network_internal.hpp"
 
 namespace promtact::sim::program {
 namespace {

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include <promtact/base/json_reader.hpp>
-#include <promtact/base/json_writer.hpp>
+#include <promtact/base/text/json_writer.hpp>
 #include <promtact/sim/coverage.hpp>
 
 namespace promtact::sim {

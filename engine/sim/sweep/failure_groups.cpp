@@ -11,7 +11,7 @@
 #include <promtact/sim/crash.hpp>
 
 #include "failure_groups_internal.hpp"
-#include "report_internal.hpp"
+#include "report/report_internal.hpp"
 
 namespace promtact::sim {
 

@@ -6,7 +6,7 @@
 #include <promtact/base/trace_hash.hpp>
 #include <promtact/sim/guide.hpp>
 
-#include "link_order_internal.hpp"
+#include "run/link_order_internal.hpp"
 
 namespace promtact::sim {
 namespace {

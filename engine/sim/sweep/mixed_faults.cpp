@@ -9,7 +9,7 @@
 #include <algorithm>
 #include <bit>
 
-#include "case_edits_internal.hpp"
+#include "shrink/case_edits_internal.hpp"
 #include "fault_draws_internal.hpp"
 
 namespace promtact::sim {

@@ -8,11 +8,11 @@
 #include <promtact/consistency/operators.hpp>
 #include <promtact/engine/duration.hpp>
 
-#include "case_edits_internal.hpp"
+#include "shrink/case_edits_internal.hpp"
 #include "coverage_internal.hpp"
-#include "link_order_internal.hpp"
+#include "run/link_order_internal.hpp"
 #include "node/host_internal.hpp"
-#include "overtime_internal.hpp"
+#include "undecided_seeds_internal.hpp"
 #include "slow_network_internal.hpp"
 
 namespace promtact::sim {

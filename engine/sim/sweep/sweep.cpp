@@ -18,14 +18,14 @@
 
 #include <promtact/base/clock.hpp>
 #include <promtact/base/unique_fd.hpp>
-#include <promtact/harness/long_run.hpp>
+#include <promtact/cli/long_run.hpp>
 #include <promtact/sim/crash.hpp>
 #include <promtact/sim/sweep.hpp>
 
-#include "active_time_internal.hpp"
-#include "crash_probe_internal.hpp"
+#include "run/active_time_internal.hpp"
+#include "run/crash_probe_internal.hpp"
 #include "failure_groups_internal.hpp"
-#include "processes_internal.hpp"
+#include "run/processes_internal.hpp"
 #include "program/child_internal.hpp"
 #include "program/program_internal.hpp"
 #include "sweep_worker_internal.hpp"

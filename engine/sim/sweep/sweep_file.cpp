@@ -5,16 +5,16 @@
 #include <algorithm>
 #include <set>
 
-#include <promtact/base/json_writer.hpp>
+#include <promtact/base/text/json_writer.hpp>
 #include <promtact/base/numbers.hpp>
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/read_file.hpp>
 #include <promtact/scenario/read_scenario.hpp>
 #include <promtact/sim/run.hpp>
 #include <promtact/sim/sweep.hpp>
 
 #include "coverage_internal.hpp"
 #include "failure_groups_internal.hpp"
-#include "report_internal.hpp"
+#include "report/report_internal.hpp"
 
 namespace promtact::sim {
 namespace {

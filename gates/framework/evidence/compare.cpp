@@ -2,7 +2,7 @@
 // Copyright the Promtact authors
 #include <algorithm>
 
-#include <promtact/base/json_writer.hpp>
+#include <promtact/base/text/json_writer.hpp>
 #include <promtact/gates/compare.hpp>
 #include <promtact/gates/format.hpp>
 #include <promtact/gates/text_table.hpp>

@@ -6,8 +6,8 @@
 
 #include <promtact/base/atomic_file.hpp>
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/list_directory.hpp>
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/list_directory.hpp>
+#include <promtact/base/os/read_file.hpp>
 
 #include "checkout_path_internal.hpp"
 #include "evidence_files_internal.hpp"

@@ -8,7 +8,7 @@
 #include <system_error>
 
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/read_file.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/gates/text_table.hpp>
 

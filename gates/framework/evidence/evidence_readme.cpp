@@ -10,8 +10,8 @@
 
 #include <promtact/base/counted.hpp>
 #include <promtact/base/json_reader.hpp>
-#include <promtact/base/list_directory.hpp>
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/list_directory.hpp>
+#include <promtact/base/os/read_file.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/gates/format.hpp>
 #include <promtact/gates/text_table.hpp>

@@ -12,8 +12,8 @@
 #include <promtact/gates/text_table.hpp>
 
 #include "evidence_pages_internal.hpp"
-#include "framework/record/roles_internal.hpp"
-#include "framework/record/snapshot_check_internal.hpp"
+#include "verdict/roles_internal.hpp"
+#include "verdict/snapshot_check_internal.hpp"
 
 namespace promtact::gates {
 namespace {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <string>
 
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/read_file.hpp>
 #include <promtact/base/sha256.hpp>
 
 #include "evidence_files_internal.hpp"

@@ -5,8 +5,8 @@
 #include <set>
 
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/list_directory.hpp>
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/list_directory.hpp>
+#include <promtact/base/os/read_file.hpp>
 
 #include "evidence_files_internal.hpp"
 

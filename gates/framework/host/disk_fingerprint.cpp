@@ -3,7 +3,7 @@
 #include <filesystem>
 #include <string>
 
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/read_file.hpp>
 #include <promtact/base/sha256.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/gates/disk_fingerprint.hpp>

@@ -8,8 +8,8 @@
 
 #include <sys/stat.h>
 
-#include <promtact/base/block_counters.hpp>
-#include <promtact/base/disk_watch.hpp>
+#include <promtact/base/host/block_counters.hpp>
+#include <promtact/base/host/disk_watch.hpp>
 #include <promtact/gates/storage_stack.hpp>
 
 #include "disk_users_internal.hpp"

@@ -9,8 +9,8 @@
 #include <sys/utsname.h>
 #include <unistd.h>
 
-#include <promtact/base/cores.hpp>
-#include <promtact/base/kernel_text.hpp>
+#include <promtact/base/host/cores.hpp>
+#include <promtact/base/host/kernel_text.hpp>
 #include <promtact/base/numbers.hpp>
 #include <promtact/gates/host_facts.hpp>
 

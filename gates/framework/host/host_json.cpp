@@ -2,7 +2,7 @@
 // Copyright the Promtact authors
 //
 // host.json in both directions from one list of fields, so that writer and reader cannot drift.
-#include <promtact/base/json_writer.hpp>
+#include <promtact/base/text/json_writer.hpp>
 #include <promtact/gates/host_facts.hpp>
 
 namespace promtact::gates {

@@ -7,7 +7,7 @@
 #include <sys/utsname.h>
 #include <zlib.h>
 
-#include <promtact/base/kernel_text.hpp>
+#include <promtact/base/host/kernel_text.hpp>
 #include <promtact/gates/host_facts.hpp>
 
 namespace promtact::gates {

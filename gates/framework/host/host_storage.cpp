@@ -6,9 +6,9 @@
 
 #include <sys/stat.h>
 
-#include <promtact/base/block_folder.hpp>
-#include <promtact/base/kernel_text.hpp>
-#include <promtact/base/mount_table.hpp>
+#include <promtact/base/host/block_folder.hpp>
+#include <promtact/base/host/kernel_text.hpp>
+#include <promtact/base/host/mount_table.hpp>
 #include <promtact/gates/host_facts.hpp>
 
 #include "host_text_internal.hpp"

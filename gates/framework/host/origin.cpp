@@ -10,7 +10,7 @@
 
 #include <linux/magic.h>
 
-#include <promtact/base/kernel_text.hpp>
+#include <promtact/base/host/kernel_text.hpp>
 #include <promtact/base/sha256.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/base/unique_fd.hpp>

@@ -7,7 +7,7 @@
 
 #include <sys/utsname.h>
 
-#include <promtact/base/kernel_text.hpp>
+#include <promtact/base/host/kernel_text.hpp>
 #include <promtact/base/sha256.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/gates/disk_fingerprint.hpp>

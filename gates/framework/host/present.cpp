@@ -6,12 +6,12 @@
 
 #include <promtact/base/clock.hpp>
 #include <promtact/base/durations.hpp>
-#include <promtact/base/shell_word.hpp>
+#include <promtact/base/text/shell_word.hpp>
 #include <promtact/gates/qualification.hpp>
 #include <promtact/gates/standing.hpp>
 
-#include "framework/host/host_text_internal.hpp"
-#include "framework/report/findings_internal.hpp"
+#include "host_text_internal.hpp"
+#include "verdict/findings_internal.hpp"
 
 namespace promtact::gates {
 namespace present {

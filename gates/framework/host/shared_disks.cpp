@@ -11,9 +11,9 @@
 
 #include <linux/magic.h>
 
-#include <promtact/base/disk_watch.hpp>
-#include <promtact/base/kernel_text.hpp>
-#include <promtact/base/list_directory.hpp>
+#include <promtact/base/host/disk_watch.hpp>
+#include <promtact/base/host/kernel_text.hpp>
+#include <promtact/base/os/list_directory.hpp>
 #include <promtact/gates/storage_stack.hpp>
 
 #include "disk_users_internal.hpp"

@@ -9,11 +9,11 @@
 
 #include <linux/magic.h>
 
-#include <promtact/base/kernel_text.hpp>
+#include <promtact/base/host/kernel_text.hpp>
 #include <promtact/base/unique_fd.hpp>
 #include <promtact/gates/storage_stack.hpp>
 
-#include "framework/host/disk_users_internal.hpp"
+#include "disk_users_internal.hpp"
 
 namespace promtact::gates {
 namespace {

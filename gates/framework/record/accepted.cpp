@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include <promtact/base/json_reader.hpp>
-#include <promtact/base/json_writer.hpp>
+#include <promtact/base/text/json_writer.hpp>
 #include <promtact/gates/accepted.hpp>
 
 namespace promtact::gates {

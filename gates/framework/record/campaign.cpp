@@ -12,8 +12,8 @@
 
 #include <promtact/base/clock.hpp>
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/list_directory.hpp>
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/list_directory.hpp>
+#include <promtact/base/os/read_file.hpp>
 #include <promtact/gates/campaign.hpp>
 #include <promtact/gates/campaign_files.hpp>
 #include <promtact/gates/run_summary.hpp>

@@ -10,7 +10,7 @@
 #include <gtest/gtest.h>
 
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/read_file.hpp>
 #include <promtact/gates/campaign.hpp>
 
 #include "testing/fake_gates_internal.hpp"

@@ -7,7 +7,7 @@
 #include <promtact/gates/command_words.hpp>
 #include <promtact/gates/origin.hpp>
 
-#include "framework/report/findings_internal.hpp"
+#include "verdict/findings_internal.hpp"
 #include "old_runs_internal.hpp"
 
 namespace promtact::gates {

@@ -7,8 +7,8 @@
 #include <set>
 #include <utility>
 
-#include <promtact/base/list_directory.hpp>
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/list_directory.hpp>
+#include <promtact/base/os/read_file.hpp>
 #include <promtact/gates/accepted.hpp>
 #include <promtact/gates/campaign_files.hpp>
 #include <promtact/gates/origin.hpp>

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <system_error>
 
-#include <promtact/base/env.hpp>
+#include <promtact/base/os/env.hpp>
 #include <promtact/gates/qualification.hpp>
 #include <promtact/gates/result_links.hpp>
 #include <promtact/gates/temp_directory.hpp>

@@ -6,7 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include <promtact/base/list_directory.hpp>
+#include <promtact/base/os/list_directory.hpp>
 #include <promtact/base/sha256.hpp>
 #include <promtact/gates/qualification.hpp>
 #include <promtact/gates/result_links.hpp>

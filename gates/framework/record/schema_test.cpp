@@ -8,7 +8,7 @@
 #include <gtest/gtest.h>
 
 #include <promtact/base/json_reader.hpp>
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/read_file.hpp>
 #include <promtact/gates/host_facts.hpp>
 #include <promtact/gates/record.hpp>
 

@@ -5,7 +5,7 @@
 #pragma once
 
 #include <promtact/base/json_reader.hpp>
-#include <promtact/base/json_writer.hpp>
+#include <promtact/base/text/json_writer.hpp>
 #include <promtact/gates/profile.hpp>
 
 namespace promtact::gates::stored_verdict {

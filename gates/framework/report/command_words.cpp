@@ -2,7 +2,7 @@
 // Copyright the Promtact authors
 #include <algorithm>
 
-#include <promtact/base/shell_word.hpp>
+#include <promtact/base/text/shell_word.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/gates/command_words.hpp>
 

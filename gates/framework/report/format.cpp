@@ -2,7 +2,7 @@
 // Copyright the Promtact authors
 #include <algorithm>
 
-#include <promtact/base/with_commas.hpp>
+#include <promtact/base/text/with_commas.hpp>
 #include <promtact/gates/format.hpp>
 
 namespace promtact::gates {

@@ -2,7 +2,7 @@
 // Copyright the Promtact authors
 #include <algorithm>
 
-#include <promtact/base/markup.hpp>
+#include <promtact/base/text/markup.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/gates/format.hpp>
 #include <promtact/gates/host_verdict.hpp>
@@ -11,7 +11,7 @@
 #include <promtact/gates/report_words.hpp>
 #include <promtact/gates/svg_chart.hpp>
 
-#include "findings_internal.hpp"
+#include "verdict/findings_internal.hpp"
 #include "latency_plot_internal.hpp"
 
 namespace promtact::gates {

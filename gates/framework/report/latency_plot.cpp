@@ -5,9 +5,9 @@
 #include <cstdint>
 #include <vector>
 
-#include <promtact/base/chart_axis.hpp>
+#include <promtact/base/text/chart_axis.hpp>
 #include <promtact/base/durations.hpp>
-#include <promtact/base/markup.hpp>
+#include <promtact/base/text/markup.hpp>
 #include <promtact/gates/format.hpp>
 
 #include "latency_plot_internal.hpp"

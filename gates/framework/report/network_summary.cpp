@@ -10,7 +10,7 @@
 #include <promtact/gates/format.hpp>
 #include <promtact/gates/network_summary.hpp>
 
-#include "findings_internal.hpp"
+#include "verdict/findings_internal.hpp"
 
 namespace promtact::gates {
 namespace network_summary {

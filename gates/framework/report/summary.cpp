@@ -7,7 +7,7 @@
 #include <promtact/gates/report_words.hpp>
 #include <promtact/gates/storage_stack.hpp>
 
-#include "findings_internal.hpp"
+#include "verdict/findings_internal.hpp"
 
 namespace promtact::gates {
 namespace {

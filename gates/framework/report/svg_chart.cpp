@@ -5,8 +5,8 @@
 #include <cstdint>
 
 #include <promtact/base/assert.hpp>
-#include <promtact/base/chart_axis.hpp>
-#include <promtact/base/markup.hpp>
+#include <promtact/base/text/chart_axis.hpp>
+#include <promtact/base/text/markup.hpp>
 #include <promtact/gates/format.hpp>
 #include <promtact/gates/svg_chart.hpp>
 

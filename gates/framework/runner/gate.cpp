@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include <promtact/base/kill_point.hpp>
+#include <promtact/base/os/kill_point.hpp>
 #include <promtact/gates/gate.hpp>
 
 namespace promtact::gates {

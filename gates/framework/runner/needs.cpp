@@ -5,7 +5,7 @@
 
 #include <unistd.h>
 
-#include <promtact/base/capability_advice.hpp>
+#include <promtact/base/os/capability_advice.hpp>
 #include <promtact/base/error_text.hpp>
 #include <promtact/gates/host_facts.hpp>
 #include <promtact/gates/resource_limits.hpp>

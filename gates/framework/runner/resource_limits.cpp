@@ -10,7 +10,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include <promtact/base/job_limits.hpp>
+#include <promtact/base/host/job_limits.hpp>
 #include <promtact/gates/resource_limits.hpp>
 
 namespace promtact::gates {

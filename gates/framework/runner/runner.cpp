@@ -7,7 +7,7 @@
 #include <promtact/base/clock.hpp>
 #include <promtact/base/durations.hpp>
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/interrupt_guard.hpp>
+#include <promtact/base/os/interrupt_guard.hpp>
 #include <promtact/base/numbers.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/gates/campaign.hpp>
@@ -23,9 +23,9 @@
 #include "framework/evidence/machines_internal.hpp"
 #include "framework/host/disk_users_internal.hpp"
 #include "framework/host/host_text_internal.hpp"
-#include "framework/record/roles_internal.hpp"
-#include "framework/record/snapshot_check_internal.hpp"
-#include "framework/record/unseen_flushes_internal.hpp"
+#include "verdict/roles_internal.hpp"
+#include "verdict/snapshot_check_internal.hpp"
+#include "verdict/unseen_flushes_internal.hpp"
 
 namespace promtact::gates {
 namespace {

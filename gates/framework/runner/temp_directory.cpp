@@ -12,8 +12,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include <promtact/base/kill_point.hpp>
-#include <promtact/base/list_directory.hpp>
+#include <promtact/base/os/kill_point.hpp>
+#include <promtact/base/os/list_directory.hpp>
 #include <promtact/gates/temp_directory.hpp>
 
 namespace promtact::gates {

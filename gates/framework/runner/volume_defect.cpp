@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/scratch_file.hpp>
+#include <promtact/base/storage/scratch_file.hpp>
 #include <promtact/gates/check.hpp>
 #include <promtact/gates/diagnosis.hpp>
 #include <promtact/gates/runner.hpp>

@@ -11,7 +11,7 @@
 #include <promtact/gates/report.hpp>
 
 #include "findings_internal.hpp"
-#include "framework/record/unseen_flushes_internal.hpp"
+#include "unseen_flushes_internal.hpp"
 
 namespace promtact::gates {
 namespace finding_rules {

@@ -13,8 +13,8 @@
 #include <promtact/gates/runner.hpp>
 #include <promtact/gates/storage_stack.hpp>
 
-#include "framework/record/roles_internal.hpp"
-#include "framework/record/snapshot_check_internal.hpp"
+#include "roles_internal.hpp"
+#include "snapshot_check_internal.hpp"
 
 namespace promtact::gates {
 

@@ -13,7 +13,7 @@
 #include <promtact/gates/origin.hpp>
 #include <promtact/gates/report.hpp>
 
-#include "framework/record/unseen_flushes_internal.hpp"
+#include "unseen_flushes_internal.hpp"
 #include "testing/host_results_internal.hpp"
 
 namespace promtact::gates {

@@ -8,7 +8,7 @@
 #include <promtact/gates/origin.hpp>
 #include <promtact/gates/run_summary.hpp>
 
-#include "framework/report/findings_internal.hpp"
+#include "findings_internal.hpp"
 
 namespace promtact::gates {
 namespace run_judging {

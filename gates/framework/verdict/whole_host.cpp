@@ -7,7 +7,7 @@
 
 #include <promtact/gates/standing.hpp>
 
-#include "framework/report/findings_internal.hpp"
+#include "findings_internal.hpp"
 
 namespace promtact::gates {
 namespace whole_host {

@@ -4,7 +4,7 @@
 // The network gates test IPv4 alone on a host without IPv6.
 #pragma once
 
-#include <promtact/base/kernel_text.hpp>
+#include <promtact/base/host/kernel_text.hpp>
 #include <promtact/netns/namespace.hpp>
 
 namespace promtact::gates {

@@ -2,8 +2,8 @@
 // Copyright the Promtact authors
 //
 // Source: the kernel's ABI/testing/sysfs-class-net.
-#include <promtact/base/kernel_text.hpp>
-#include <promtact/base/list_directory.hpp>
+#include <promtact/base/host/kernel_text.hpp>
+#include <promtact/base/os/list_directory.hpp>
 #include <promtact/gates/gate.hpp>
 
 namespace promtact::gates {

@@ -8,7 +8,7 @@
 
 #include <promtact/base/bytes.hpp>
 #include <promtact/base/text.hpp>
-#include <promtact/gates/listener.hpp>
+#include <promtact/peer/listener.hpp>
 
 #include "pattern_internal.hpp"
 #include "responder_internal.hpp"

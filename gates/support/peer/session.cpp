@@ -9,7 +9,7 @@
 #include <netinet/in.h>
 
 #include <promtact/base/durations.hpp>
-#include <promtact/gates/listener.hpp>
+#include <promtact/peer/listener.hpp>
 
 #include "session_internal.hpp"
 

@@ -7,7 +7,7 @@
 #include <sys/random.h>
 
 #include <promtact/base/bytes.hpp>
-#include <promtact/base/procfs.hpp>
+#include <promtact/base/host/procfs.hpp>
 #include <promtact/base/sha256.hpp>
 #include <promtact/base/text.hpp>
 

@@ -12,7 +12,7 @@
 #include <promtact/base/clock.hpp>
 #include <promtact/base/file_storage.hpp>
 
-#include "storage_support/append_log_internal.hpp"
+#include "append_log_internal.hpp"
 
 namespace promtact::gates {
 

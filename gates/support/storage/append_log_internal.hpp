@@ -17,8 +17,8 @@
 
 #include <promtact/gates/synced_file.hpp>
 
-#include "storage_support/pause_watch_internal.hpp"
-#include "storage_support/thin_pool_internal.hpp"
+#include "pause_watch_internal.hpp"
+#include "thin_pool_internal.hpp"
 
 namespace promtact::gates {
 

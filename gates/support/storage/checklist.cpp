@@ -5,7 +5,7 @@
 #include <promtact/base/text.hpp>
 #include <promtact/gates/format.hpp>
 
-#include "storage_support/checklist_internal.hpp"
+#include "checklist_internal.hpp"
 
 namespace promtact::gates {
 

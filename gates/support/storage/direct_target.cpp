@@ -15,8 +15,8 @@
 #include <promtact/base/choice.h>
 #include <promtact/uring/direct_file.hpp>
 
-#include "storage_support/direct_target_internal.hpp"
-#include "storage_support/thin_pool_internal.hpp"
+#include "direct_target_internal.hpp"
+#include "thin_pool_internal.hpp"
 
 namespace promtact::gates {
 namespace {

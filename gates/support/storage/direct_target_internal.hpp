@@ -12,7 +12,7 @@
 #include <span>
 
 #include <promtact/base/result.hpp>
-#include <promtact/base/scratch_file.hpp>
+#include <promtact/base/storage/scratch_file.hpp>
 #include <promtact/gates/gate.hpp>
 #include <promtact/uring/aligned_buffer.hpp>
 

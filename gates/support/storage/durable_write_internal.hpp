@@ -10,7 +10,7 @@
 #include <string>
 #include <string_view>
 
-#include <promtact/base/disk_watch.hpp>
+#include <promtact/base/host/disk_watch.hpp>
 #include <promtact/base/result.hpp>
 #include <promtact/base/unique_fd.hpp>
 #include <promtact/gates/gate.hpp>

@@ -12,7 +12,7 @@
 
 #include <promtact/base/error_text.hpp>
 #include <promtact/gates/disk_verdict.hpp>
-#include <promtact/powercut/volume.hpp>
+#include <promtact/block/volume.hpp>
 
 #include "durable_write_file/gate.hpp"
 #include "temporary_directory.hpp"

@@ -4,12 +4,12 @@
 #include <vector>
 
 #include <promtact/base/assert.hpp>
-#include <promtact/base/block_counters.hpp>
-#include <promtact/base/kernel_text.hpp>
-#include <promtact/base/list_directory.hpp>
+#include <promtact/base/host/block_counters.hpp>
+#include <promtact/base/host/kernel_text.hpp>
+#include <promtact/base/os/list_directory.hpp>
 
-#include "storage_support/flush_evidence_internal.hpp"
-#include "storage_support/nvme_internal.hpp"
+#include "flush_evidence_internal.hpp"
+#include "nvme_internal.hpp"
 
 namespace promtact::gates {
 namespace {

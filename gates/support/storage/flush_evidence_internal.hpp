@@ -10,7 +10,7 @@
 #include <span>
 #include <string>
 
-#include <promtact/base/disk_watch.hpp>
+#include <promtact/base/host/disk_watch.hpp>
 
 namespace promtact::gates {
 

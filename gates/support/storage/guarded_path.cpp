@@ -12,9 +12,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include <promtact/base/kill_point.hpp>
+#include <promtact/base/os/kill_point.hpp>
 
-#include "storage_support/guarded_path_internal.hpp"
+#include "guarded_path_internal.hpp"
 
 namespace promtact::gates {
 namespace {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "storage_support/latency_timeline_internal.hpp"
+#include "latency_timeline_internal.hpp"
 
 namespace promtact::gates {
 

@@ -16,7 +16,7 @@
 #include <promtact/base/unique_fd.hpp>
 
 #include "framework/host/disk_users_internal.hpp"
-#include "storage_support/mapped_devices_internal.hpp"
+#include "mapped_devices_internal.hpp"
 
 namespace promtact::gates {
 namespace mapped_devices {

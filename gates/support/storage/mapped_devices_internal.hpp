@@ -9,7 +9,7 @@
 #include <string_view>
 #include <vector>
 
-#include <promtact/base/block_device.hpp>
+#include <promtact/base/host/block_device.hpp>
 
 namespace promtact::gates {
 

@@ -11,7 +11,7 @@
 
 #include <promtact/gates/report.hpp>
 
-#include "storage_support/latency_timeline_internal.hpp"
+#include "latency_timeline_internal.hpp"
 
 namespace promtact::gates {
 namespace modelled_disks_test {

@@ -5,12 +5,12 @@
 #include <cerrno>
 
 #include <promtact/base/clock.hpp>
-#include <promtact/base/sys.hpp>
+#include <promtact/base/os/sys.hpp>
 #include <promtact/gates/format.hpp>
 #include <promtact/gates/synced_file.hpp>
 
-#include "storage_support/node_storage_internal.hpp"
-#include "storage_support/thin_pool_internal.hpp"
+#include "node_storage_internal.hpp"
+#include "thin_pool_internal.hpp"
 
 namespace promtact::gates {
 namespace {

@@ -14,7 +14,7 @@
 #include <promtact/base/bytes.hpp>
 #include <promtact/base/unique_fd.hpp>
 
-#include "storage_support/nvme_internal.hpp"
+#include "nvme_internal.hpp"
 
 namespace promtact::gates::nvme {
 namespace {

@@ -9,7 +9,7 @@
 
 #include <promtact/base/clock.hpp>
 
-#include "storage_support/pause_watch_internal.hpp"
+#include "pause_watch_internal.hpp"
 
 namespace promtact::gates {
 namespace {

@@ -8,7 +8,7 @@
 
 #include <promtact/base/file_storage.hpp>
 
-#include "storage_support/sync_writer_internal.hpp"
+#include "sync_writer_internal.hpp"
 
 namespace promtact::gates {
 

@@ -4,11 +4,11 @@
 // Source: the kernel's admin-guide/device-mapper/thin-provisioning.rst.
 #include <algorithm>
 
-#include <promtact/base/kernel_text.hpp>
+#include <promtact/base/host/kernel_text.hpp>
 #include <promtact/gates/storage_stack.hpp>
 
-#include "storage_support/mapped_devices_internal.hpp"
-#include "storage_support/thin_pool_internal.hpp"
+#include "mapped_devices_internal.hpp"
+#include "thin_pool_internal.hpp"
 
 namespace promtact::gates {
 // TRANSACTION USED/TOTAL USED/TOTAL ROOT MODE ...: the blocks of metadata, and then those of data.

@@ -12,11 +12,11 @@
 #include <promtact/base/clock.hpp>
 #include <promtact/base/durations.hpp>
 
-#include "storage_support/direct_target_internal.hpp"
-#include "storage_support/latency_timeline_internal.hpp"
-#include "storage_support/pause_watch_internal.hpp"
-#include "storage_support/sync_writer_internal.hpp"
-#include "storage_support/timed_writes_internal.hpp"
+#include "direct_target_internal.hpp"
+#include "latency_timeline_internal.hpp"
+#include "pause_watch_internal.hpp"
+#include "sync_writer_internal.hpp"
+#include "timed_writes_internal.hpp"
 
 namespace promtact::gates {
 namespace {

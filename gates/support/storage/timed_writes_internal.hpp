@@ -11,8 +11,8 @@
 #include <promtact/base/unique_fd.hpp>
 #include <promtact/gates/gate.hpp>
 
-#include "storage_support/append_log_internal.hpp"
-#include "storage_support/write_timer_internal.hpp"
+#include "append_log_internal.hpp"
+#include "write_timer_internal.hpp"
 
 namespace promtact::gates {
 

@@ -7,11 +7,11 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include <promtact/base/block_device.hpp>
+#include <promtact/base/host/block_device.hpp>
 #include <promtact/base/unique_fd.hpp>
 
-#include "storage_support/checklist_internal.hpp"
-#include "storage_support/volume_room_internal.hpp"
+#include "checklist_internal.hpp"
+#include "volume_room_internal.hpp"
 
 namespace promtact::gates {
 namespace {

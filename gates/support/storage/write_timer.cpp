@@ -6,10 +6,10 @@
 
 #include <fcntl.h>
 
-#include <promtact/base/kernel_text.hpp>
-#include <promtact/base/list_directory.hpp>
+#include <promtact/base/host/kernel_text.hpp>
+#include <promtact/base/os/list_directory.hpp>
 
-#include "storage_support/write_timer_internal.hpp"
+#include "write_timer_internal.hpp"
 
 namespace promtact::gates {
 

@@ -7,7 +7,7 @@
 
 #include <sys/epoll.h>
 
-#include <promtact/harness/long_run.hpp>
+#include <promtact/cli/long_run.hpp>
 
 namespace promtact::harness::bench {
 namespace {

@@ -11,7 +11,7 @@
 #include <string>
 
 #include <promtact/base/histogram.hpp>
-#include <promtact/base/process.hpp>
+#include <promtact/base/os/process.hpp>
 #include <promtact/client/connection.hpp>
 
 namespace promtact::harness::bench {

@@ -4,7 +4,7 @@
 // Promtact's side of the benchmark: default settings, and writes deduplicated through sessions.
 #include <algorithm>
 
-#include <promtact/base/list_directory.hpp>
+#include <promtact/base/os/list_directory.hpp>
 #include <promtact/cluster/local_cluster.hpp>
 
 #include "bench/service/load.hpp"

@@ -10,13 +10,13 @@
 #include <promtact/base/durations.hpp>
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/numbers.hpp>
-#include <promtact/base/progress.hpp>
+#include <promtact/base/os/progress.hpp>
 #include <promtact/gates/format.hpp>
 #include <promtact/gates/host_facts.hpp>
-#include <promtact/harness/command.hpp>
-#include <promtact/harness/fail.hpp>
-#include <promtact/harness/flags.hpp>
-#include <promtact/harness/outputs.hpp>
+#include <promtact/cli/command.hpp>
+#include <promtact/cli/fail.hpp>
+#include <promtact/cli/flags.hpp>
+#include <promtact/cli/outputs.hpp>
 
 #include "bench/fio.hpp"
 #include "bench/ladder.hpp"
@@ -24,9 +24,9 @@
 #include "bench/picture.hpp"
 #include "bench/report.hpp"
 #include "bench/statistics.hpp"
-#include "commands/bench_common.hpp"
+#include "bench_common.hpp"
 #include "commands/client/commands.hpp"
-#include "commands/started.hpp"
+#include "commands/evidence/started.hpp"
 
 namespace promtact::harness {
 namespace {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include "commands/bench_common.hpp"
+#include "bench_common.hpp"
 
 #include <cstdio>
 #include <filesystem>
@@ -8,8 +8,8 @@
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/numbers.hpp>
 #include <promtact/gates/host_facts.hpp>
-#include <promtact/harness/fail.hpp>
-#include <promtact/harness/outputs.hpp>
+#include <promtact/cli/fail.hpp>
+#include <promtact/cli/outputs.hpp>
 
 #include "bench/report.hpp"
 

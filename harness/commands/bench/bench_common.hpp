@@ -12,9 +12,9 @@
 
 #include <promtact/base/result.hpp>
 #include <promtact/gates/record.hpp>
-#include <promtact/harness/flags.hpp>
+#include <promtact/cli/flags.hpp>
 
-#include "commands/started.hpp"
+#include "commands/evidence/started.hpp"
 
 namespace promtact::harness {
 

@@ -10,27 +10,27 @@
 #include <unistd.h>
 
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/job_limits.hpp>
+#include <promtact/base/host/job_limits.hpp>
 #include <promtact/base/numbers.hpp>
-#include <promtact/base/process.hpp>
-#include <promtact/base/read_file.hpp>
-#include <promtact/base/shell_word.hpp>
+#include <promtact/base/os/process.hpp>
+#include <promtact/base/os/read_file.hpp>
+#include <promtact/base/text/shell_word.hpp>
 #include <promtact/chaos/invoker.hpp>
 #include <promtact/chaos/output_directory.hpp>
 #include <promtact/chaos/run.hpp>
-#include <promtact/chaos_search/junit.hpp>
-#include <promtact/chaos_search/program_scenario.hpp>
-#include <promtact/chaos_search/saved_scenario.hpp>
-#include <promtact/harness/conclusion.hpp>
-#include <promtact/harness/fail.hpp>
-#include <promtact/harness/long_run.hpp>
-#include <promtact/harness/outputs.hpp>
-#include <promtact/harness/word.hpp>
+#include <promtact/search/junit.hpp>
+#include <promtact/search/program_scenario.hpp>
+#include <promtact/search/saved_scenario.hpp>
+#include <promtact/cli/conclusion.hpp>
+#include <promtact/cli/fail.hpp>
+#include <promtact/cli/long_run.hpp>
+#include <promtact/cli/outputs.hpp>
+#include <promtact/cli/word.hpp>
 #include <promtact/node_host/host.hpp>
 #include <promtact/sim/packages.hpp>
 
-#include "chaos_progress.hpp"
-#include "chaos_search.hpp"
+#include "progress.hpp"
+#include "search.hpp"
 #include "container_flags.hpp"
 
 namespace promtact::harness {

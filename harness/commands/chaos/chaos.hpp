@@ -9,7 +9,7 @@
 #include <vector>
 
 #include <promtact/base/result.hpp>
-#include <promtact/harness/flags.hpp>
+#include <promtact/cli/flags.hpp>
 
 namespace promtact::chaos {
 struct RunOptions;

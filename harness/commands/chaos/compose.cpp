@@ -11,13 +11,13 @@
 #include <unistd.h>
 
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/private_files.hpp>
-#include <promtact/base/shell_word.hpp>
+#include <promtact/base/os/private_files.hpp>
+#include <promtact/base/text/shell_word.hpp>
 #include <promtact/base/unique_fd.hpp>
 #include <promtact/compose/convert.hpp>
-#include <promtact/harness/fail.hpp>
-#include <promtact/harness/outputs.hpp>
-#include <promtact/harness/word.hpp>
+#include <promtact/cli/fail.hpp>
+#include <promtact/cli/outputs.hpp>
+#include <promtact/cli/word.hpp>
 
 #include "chaos.hpp"
 

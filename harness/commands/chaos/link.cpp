@@ -3,7 +3,7 @@
 #include <promtact/base/text.hpp>
 #include <promtact/chaos/live.hpp>
 #include <promtact/chaos/run.hpp>
-#include <promtact/harness/fail.hpp>
+#include <promtact/cli/fail.hpp>
 
 #include "chaos.hpp"
 

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include "chaos_progress.hpp"
+#include "progress.hpp"
 
 #include <promtact/base/text.hpp>
-#include <promtact/harness/fail.hpp>
+#include <promtact/cli/fail.hpp>
 
 #include "chaos.hpp"
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include "chaos_search.hpp"
+#include "search.hpp"
 
 #include <promtact/base/durations.hpp>
 #include <promtact/sim/shard.hpp>

@@ -6,8 +6,8 @@
 #include <optional>
 #include <string>
 
-#include <promtact/chaos_search/search.hpp>
-#include <promtact/harness/flags.hpp>
+#include <promtact/search/search.hpp>
+#include <promtact/cli/flags.hpp>
 
 namespace promtact::harness {
 

@@ -11,7 +11,7 @@
 
 #include <promtact/base/error_text.hpp>
 #include <promtact/chaos/live.hpp>
-#include <promtact/harness/fail.hpp>
+#include <promtact/cli/fail.hpp>
 
 #include "chaos.hpp"
 

@@ -2,8 +2,8 @@
 // Copyright the Promtact authors
 //
 // promtact ctl accept-loss: each member decides for itself, so it asks all of them.
-#include <promtact/base/json_writer.hpp>
-#include <promtact/harness/word.hpp>
+#include <promtact/base/text/json_writer.hpp>
+#include <promtact/cli/word.hpp>
 
 #include "commands/client/commands.hpp"
 

@@ -10,7 +10,7 @@
 #include <fmt/core.h>
 
 #include <promtact/base/atomic_file.hpp>
-#include <promtact/base/json_writer.hpp>
+#include <promtact/base/text/json_writer.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/service/backup.hpp>
 

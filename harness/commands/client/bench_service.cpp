@@ -6,11 +6,11 @@
 #include <cstdio>
 
 #include <promtact/base/error_text.hpp>
-#include <promtact/harness/fail.hpp>
-#include <promtact/harness/long_run.hpp>
+#include <promtact/cli/fail.hpp>
+#include <promtact/cli/long_run.hpp>
 
 #include "bench/service/comparison.hpp"
-#include "commands/bench_common.hpp"
+#include "commands/bench/bench_common.hpp"
 #include "commands/client/commands.hpp"
 
 namespace promtact::harness {

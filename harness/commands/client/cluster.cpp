@@ -7,9 +7,9 @@
 
 #include <fmt/core.h>
 
-#include <promtact/base/json_writer.hpp>
+#include <promtact/base/text/json_writer.hpp>
 #include <promtact/cluster/local_cluster.hpp>
-#include <promtact/harness/word.hpp>
+#include <promtact/cli/word.hpp>
 
 #include "commands/client/commands.hpp"
 

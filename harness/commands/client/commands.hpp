@@ -11,7 +11,7 @@
 #include <string>
 
 #include <promtact/client/client.hpp>
-#include <promtact/harness/flags.hpp>
+#include <promtact/cli/flags.hpp>
 
 namespace promtact::harness {
 

@@ -9,8 +9,8 @@
 
 #include <promtact/base/durations.hpp>
 #include <promtact/base/error_text.hpp>
-#include <promtact/harness/fail.hpp>
-#include <promtact/harness/word.hpp>
+#include <promtact/cli/fail.hpp>
+#include <promtact/cli/word.hpp>
 
 #include "commands/client/commands.hpp"
 

@@ -10,16 +10,16 @@
 #include <vector>
 
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/list_directory.hpp>
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/list_directory.hpp>
+#include <promtact/base/os/read_file.hpp>
 #include <promtact/gates/evidence.hpp>
-#include <promtact/harness/command.hpp>
-#include <promtact/harness/fail.hpp>
-#include <promtact/harness/flags.hpp>
-#include <promtact/harness/word.hpp>
+#include <promtact/cli/command.hpp>
+#include <promtact/cli/fail.hpp>
+#include <promtact/cli/flags.hpp>
+#include <promtact/cli/word.hpp>
 #include <promtact/raft_sim/protocol.hpp>
 
-#include "commands/evidence_run.hpp"
+#include "evidence_run.hpp"
 #include "git_history.hpp"
 
 namespace promtact::harness {

@@ -2,7 +2,7 @@
 // Copyright the Promtact authors
 //
 // promtact evidence run: runs any command and records its outcome in the one result schema.
-#include "commands/evidence_run.hpp"
+#include "evidence_run.hpp"
 
 #include <algorithm>
 #include <chrono>
@@ -15,17 +15,17 @@
 
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/numbers.hpp>
-#include <promtact/base/process.hpp>
+#include <promtact/base/os/process.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/gates/format.hpp>
 #include <promtact/gates/host_facts.hpp>
-#include <promtact/harness/fail.hpp>
-#include <promtact/harness/flags.hpp>
-#include <promtact/harness/outputs.hpp>
-#include <promtact/harness/word.hpp>
+#include <promtact/cli/fail.hpp>
+#include <promtact/cli/flags.hpp>
+#include <promtact/cli/outputs.hpp>
+#include <promtact/cli/word.hpp>
 
 #include "bench/report.hpp"
-#include "commands/started.hpp"
+#include "started.hpp"
 
 namespace promtact::harness {
 namespace {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include "commands/started.hpp"
+#include "started.hpp"
 
 #include <promtact/base/build_info.hpp>
 

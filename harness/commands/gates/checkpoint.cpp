@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include "commands/gates_checkpoint.hpp"
+#include "checkpoint.hpp"
 
 #include <string>
 #include <system_error>
 
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/read_file.hpp>
 #include <promtact/gates/campaign.hpp>
-#include <promtact/harness/outputs.hpp>
+#include <promtact/cli/outputs.hpp>
 
 namespace promtact::harness {
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include "commands/gates_text.hpp"
+#include "gates_text.hpp"
 
 #include <algorithm>
 #include <cstdio>
@@ -13,11 +13,11 @@
 
 #include <promtact/base/counted.hpp>
 #include <promtact/base/durations.hpp>
-#include <promtact/base/env.hpp>
-#include <promtact/base/json_writer.hpp>
-#include <promtact/base/process.hpp>
-#include <promtact/base/shell_word.hpp>
-#include <promtact/base/terminal.hpp>
+#include <promtact/base/os/env.hpp>
+#include <promtact/base/text/json_writer.hpp>
+#include <promtact/base/os/process.hpp>
+#include <promtact/base/text/shell_word.hpp>
+#include <promtact/base/os/terminal.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/gates/format.hpp>
 #include <promtact/gates/network_summary.hpp>
@@ -25,7 +25,7 @@
 #include <promtact/gates/report.hpp>
 #include <promtact/gates/report_words.hpp>
 #include <promtact/gates/text_table.hpp>
-#include <promtact/harness/word.hpp>
+#include <promtact/cli/word.hpp>
 
 namespace promtact::harness {
 namespace {

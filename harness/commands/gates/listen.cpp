@@ -8,13 +8,13 @@
 
 #include <promtact/base/clock.hpp>
 #include <promtact/base/durations.hpp>
-#include <promtact/base/env.hpp>
+#include <promtact/base/os/env.hpp>
 #include <promtact/base/error_text.hpp>
-#include <promtact/gates/listener.hpp>
-#include <promtact/harness/fail.hpp>
-#include <promtact/harness/long_run.hpp>
+#include <promtact/peer/listener.hpp>
+#include <promtact/cli/fail.hpp>
+#include <promtact/cli/long_run.hpp>
 
-#include "commands/gates_peer.hpp"
+#include "peer.hpp"
 
 namespace promtact::harness {
 namespace gates_listen {

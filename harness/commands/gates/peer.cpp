@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include "commands/gates_peer.hpp"
+#include "peer.hpp"
 
 #include <algorithm>
 #include <sstream>
 
-#include <promtact/base/env.hpp>
-#include <promtact/gates/listener.hpp>
+#include <promtact/base/os/env.hpp>
+#include <promtact/peer/listener.hpp>
 
 namespace promtact::harness {
 namespace gates_peer {

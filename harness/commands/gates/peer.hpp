@@ -10,7 +10,7 @@
 
 #include <promtact/base/result.hpp>
 #include <promtact/gates/runner.hpp>
-#include <promtact/harness/flags.hpp>
+#include <promtact/cli/flags.hpp>
 
 namespace promtact::harness {
 

@@ -15,16 +15,16 @@
 
 #include <promtact/base/durations.hpp>
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/list_directory.hpp>
-#include <promtact/base/process.hpp>
+#include <promtact/base/os/list_directory.hpp>
+#include <promtact/base/os/process.hpp>
 #include <promtact/gates/format.hpp>
-#include <promtact/gates/plug_pull.hpp>
-#include <promtact/harness/command.hpp>
-#include <promtact/harness/fail.hpp>
-#include <promtact/harness/long_run.hpp>
-#include <promtact/harness/word.hpp>
+#include <promtact/catalog/plug_pull.hpp>
+#include <promtact/cli/command.hpp>
+#include <promtact/cli/fail.hpp>
+#include <promtact/cli/long_run.hpp>
+#include <promtact/cli/word.hpp>
 
-#include "commands/gates_peer.hpp"
+#include "peer.hpp"
 
 namespace promtact::harness {
 namespace gates_plug_pull {

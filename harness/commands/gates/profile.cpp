@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include "commands/gates_profile.hpp"
+#include "profile.hpp"
 
 #include <algorithm>
 #include <cctype>
 #include <set>
 
 #include <promtact/base/durations.hpp>
-#include <promtact/base/list_directory.hpp>
+#include <promtact/base/os/list_directory.hpp>
 #include <promtact/base/text.hpp>
-#include <promtact/gates/bulk_io.hpp>
+#include <promtact/catalog/bulk_io.hpp>
 
 namespace promtact::harness {
 namespace gates_profile {

@@ -9,7 +9,7 @@
 
 #include <promtact/base/result.hpp>
 #include <promtact/gates/profile.hpp>
-#include <promtact/harness/flags.hpp>
+#include <promtact/cli/flags.hpp>
 
 namespace promtact::harness {
 

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include "commands/gates_repeat.hpp"
+#include "repeat.hpp"
 
 #include <algorithm>
 #include <filesystem>
 #include <system_error>
 #include <vector>
 
-#include <promtact/base/process.hpp>
-#include <promtact/base/shell_word.hpp>
+#include <promtact/base/os/process.hpp>
+#include <promtact/base/text/shell_word.hpp>
 #include <promtact/gates/command_words.hpp>
 
 namespace promtact::harness {

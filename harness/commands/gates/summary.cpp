@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include "commands/gates_summary.hpp"
+#include "summary.hpp"
 
 #include <chrono>
 #include <cstdint>
@@ -12,13 +12,13 @@
 #include <promtact/base/clock.hpp>
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/text.hpp>
-#include <promtact/gates/fleet.hpp>
-#include <promtact/harness/fail.hpp>
-#include <promtact/harness/flags.hpp>
-#include <promtact/harness/outputs.hpp>
-#include <promtact/harness/word.hpp>
+#include <promtact/fleet/fleet.hpp>
+#include <promtact/cli/fail.hpp>
+#include <promtact/cli/flags.hpp>
+#include <promtact/cli/outputs.hpp>
+#include <promtact/cli/word.hpp>
 
-#include "commands/gates_profile.hpp"
+#include "profile.hpp"
 
 namespace promtact::harness {
 namespace gates_summary {

@@ -2,7 +2,7 @@
 // Copyright the Promtact authors
 //
 // promtact gates watch
-#include "commands/gates_watch.hpp"
+#include "watch.hpp"
 
 #include <algorithm>
 #include <cerrno>
@@ -10,16 +10,16 @@
 
 #include <promtact/base/clock.hpp>
 #include <promtact/base/durations.hpp>
-#include <promtact/base/env.hpp>
+#include <promtact/base/os/env.hpp>
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/kernel_text.hpp>
-#include <promtact/gates/watch.hpp>
-#include <promtact/harness/fail.hpp>
-#include <promtact/harness/flags.hpp>
-#include <promtact/harness/long_run.hpp>
-#include <promtact/harness/outputs.hpp>
+#include <promtact/base/host/kernel_text.hpp>
+#include <promtact/watch/watch.hpp>
+#include <promtact/cli/fail.hpp>
+#include <promtact/cli/flags.hpp>
+#include <promtact/cli/long_run.hpp>
+#include <promtact/cli/outputs.hpp>
 
-#include "commands/gates_profile.hpp"
+#include "profile.hpp"
 
 namespace promtact::harness {
 namespace gates_watch {

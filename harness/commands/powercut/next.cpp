@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include "powercut_next.hpp"
+#include "next.hpp"
 
 #include <algorithm>
 #include <vector>
 
-#include <promtact/base/shell_word.hpp>
+#include <promtact/base/text/shell_word.hpp>
 #include <promtact/base/text.hpp>
 
 namespace promtact::harness::powercut_command {

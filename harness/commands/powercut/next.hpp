@@ -7,7 +7,7 @@
 #include <span>
 #include <string>
 
-#include <promtact/durability/runner.hpp>
+#include <promtact/powercut/runner.hpp>
 
 namespace promtact::harness::powercut_command {
 

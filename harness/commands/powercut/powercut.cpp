@@ -13,26 +13,26 @@
 
 #include <promtact/base/clock.hpp>
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/held_disks.hpp>
-#include <promtact/base/job_limits.hpp>
+#include <promtact/base/storage/held_disks.hpp>
+#include <promtact/base/host/job_limits.hpp>
 #include <promtact/base/json_reader.hpp>
-#include <promtact/base/json_writer.hpp>
-#include <promtact/base/list_directory.hpp>
-#include <promtact/base/progress.hpp>
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/text/json_writer.hpp>
+#include <promtact/base/os/list_directory.hpp>
+#include <promtact/base/os/progress.hpp>
+#include <promtact/base/os/read_file.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/chaos/run.hpp>
-#include <promtact/durability/rootless.hpp>
-#include <promtact/durability/runner.hpp>
-#include <promtact/harness/conclusion.hpp>
-#include <promtact/harness/fail.hpp>
-#include <promtact/harness/flags.hpp>
-#include <promtact/harness/long_run.hpp>
-#include <promtact/harness/outputs.hpp>
+#include <promtact/powercut/rootless.hpp>
+#include <promtact/powercut/runner.hpp>
+#include <promtact/cli/conclusion.hpp>
+#include <promtact/cli/fail.hpp>
+#include <promtact/cli/flags.hpp>
+#include <promtact/cli/long_run.hpp>
+#include <promtact/cli/outputs.hpp>
 
-#include "chaos.hpp"
+#include "commands/chaos/chaos.hpp"
 #include "container_flags.hpp"
-#include "powercut_next.hpp"
+#include "next.hpp"
 
 namespace promtact::harness {
 namespace powercut_command {

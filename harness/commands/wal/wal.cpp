@@ -11,9 +11,9 @@
 
 #include <sys/resource.h>
 
-#include <promtact/harness/command.hpp>
+#include <promtact/cli/command.hpp>
 
-#include "commands/wal_verbs.hpp"
+#include "wal_verbs.hpp"
 
 namespace promtact::harness {
 namespace {

@@ -5,14 +5,14 @@
 #include <cstdio>
 #include <optional>
 
-#include <promtact/base/json_writer.hpp>
+#include <promtact/base/text/json_writer.hpp>
 #include <promtact/base/text.hpp>
-#include <promtact/harness/flags.hpp>
+#include <promtact/cli/flags.hpp>
 #include <promtact/wal/fill.hpp>
 
-#include "commands/wal_directory.hpp"
-#include "commands/wal_input.hpp"
-#include "commands/wal_verbs.hpp"
+#include "wal_directory.hpp"
+#include "wal_input.hpp"
+#include "wal_verbs.hpp"
 
 namespace promtact::harness {
 namespace {

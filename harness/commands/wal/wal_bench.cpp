@@ -10,13 +10,13 @@
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/numbers.hpp>
 #include <promtact/gates/format.hpp>
-#include <promtact/harness/fail.hpp>
-#include <promtact/harness/flags.hpp>
+#include <promtact/cli/fail.hpp>
+#include <promtact/cli/flags.hpp>
 
 #include "bench/fio.hpp"
 #include "bench/wal_comparison.hpp"
-#include "commands/bench_common.hpp"
-#include "commands/wal_verbs.hpp"
+#include "commands/bench/bench_common.hpp"
+#include "wal_verbs.hpp"
 
 namespace promtact::harness {
 namespace {

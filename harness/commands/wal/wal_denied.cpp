@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include "commands/wal_denied.hpp"
+#include "wal_denied.hpp"
 
 #include <cerrno>
 #include <optional>
@@ -12,8 +12,8 @@
 
 #include <fmt/format.h>
 
-#include <promtact/base/list_directory.hpp>
-#include <promtact/harness/word.hpp>
+#include <promtact/base/os/list_directory.hpp>
+#include <promtact/cli/word.hpp>
 #include <promtact/wal/format.hpp>
 
 namespace promtact::harness {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include "commands/wal_directory.hpp"
+#include "wal_directory.hpp"
 
 #include <algorithm>
 #include <cerrno>
@@ -11,12 +11,12 @@
 
 #include <promtact/base/assert.hpp>
 #include <promtact/base/atomic_file.hpp>
-#include <promtact/base/directory_lock.hpp>
-#include <promtact/base/directory_owner.hpp>
-#include <promtact/base/kill_point.hpp>
-#include <promtact/base/list_directory.hpp>
-#include <promtact/base/sys.hpp>
-#include <promtact/harness/word.hpp>
+#include <promtact/base/storage/directory_lock.hpp>
+#include <promtact/base/storage/directory_owner.hpp>
+#include <promtact/base/os/kill_point.hpp>
+#include <promtact/base/os/list_directory.hpp>
+#include <promtact/base/os/sys.hpp>
+#include <promtact/cli/word.hpp>
 #include <promtact/wal/format.hpp>
 
 namespace promtact::harness {

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include "commands/wal_input.hpp"
+#include "wal_input.hpp"
 
 #include <random>
 
 #include <fcntl.h>
 #include <poll.h>
 
-#include <promtact/base/sys.hpp>
+#include <promtact/base/os/sys.hpp>
 
 namespace promtact::harness {
 

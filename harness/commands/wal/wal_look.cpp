@@ -4,16 +4,16 @@
 // promtact wal verify, stat and dump: they look and change nothing.
 #include <fmt/format.h>
 
-#include <promtact/base/json_writer.hpp>
-#include <promtact/base/list_directory.hpp>
-#include <promtact/harness/flags.hpp>
-#include <promtact/harness/word.hpp>
+#include <promtact/base/text/json_writer.hpp>
+#include <promtact/base/os/list_directory.hpp>
+#include <promtact/cli/flags.hpp>
+#include <promtact/cli/word.hpp>
 #include <promtact/wal/dump.hpp>
 #include <promtact/wal/explain.hpp>
 #include <promtact/wal/repair.hpp>
 
-#include "commands/wal_directory.hpp"
-#include "commands/wal_verbs.hpp"
+#include "wal_directory.hpp"
+#include "wal_verbs.hpp"
 
 namespace promtact::harness {
 namespace {

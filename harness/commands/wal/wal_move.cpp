@@ -11,14 +11,14 @@
 #include <unistd.h>
 
 #include <promtact/base/bytes.hpp>
-#include <promtact/base/kill_point.hpp>
-#include <promtact/base/sys.hpp>
-#include <promtact/harness/flags.hpp>
+#include <promtact/base/os/kill_point.hpp>
+#include <promtact/base/os/sys.hpp>
+#include <promtact/cli/flags.hpp>
 #include <promtact/wal/migrate.hpp>
 
-#include "commands/wal_directory.hpp"
-#include "commands/wal_input.hpp"
-#include "commands/wal_verbs.hpp"
+#include "wal_directory.hpp"
+#include "wal_input.hpp"
+#include "wal_verbs.hpp"
 
 namespace promtact::harness {
 namespace {

@@ -2,12 +2,12 @@
 // Copyright the Promtact authors
 //
 // promtact wal repair: says what would mend a log, and does it with the flag of its case.
-#include <promtact/base/json_writer.hpp>
-#include <promtact/harness/flags.hpp>
+#include <promtact/base/text/json_writer.hpp>
+#include <promtact/cli/flags.hpp>
 #include <promtact/wal/repair.hpp>
 
-#include "commands/wal_directory.hpp"
-#include "commands/wal_verbs.hpp"
+#include "wal_directory.hpp"
+#include "wal_verbs.hpp"
 
 namespace promtact::harness {
 namespace {

@@ -12,7 +12,7 @@
 #include <promtact/base/result.hpp>
 #include <promtact/wal/export.hpp>
 
-#include "commands/wal_denied.hpp"
+#include "wal_denied.hpp"
 
 namespace promtact::harness {
 

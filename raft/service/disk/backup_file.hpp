@@ -11,7 +11,7 @@
 #include <promtact/service/backup.hpp>
 
 #include "disk/host.hpp"
-#include "disk/state.hpp"
+#include "machine/state.hpp"
 
 namespace promtact::service {
 

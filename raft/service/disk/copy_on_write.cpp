@@ -14,8 +14,8 @@
 #include <linux/magic.h>
 
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/list_directory.hpp>
-#include <promtact/base/log.hpp>
+#include <promtact/base/os/list_directory.hpp>
+#include <promtact/base/os/log.hpp>
 #include <promtact/wal/format.hpp>
 
 #include "disk/plain_files.hpp"

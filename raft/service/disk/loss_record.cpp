@@ -6,7 +6,7 @@
 #include <string>
 
 #include <promtact/base/json_reader.hpp>
-#include <promtact/base/json_writer.hpp>
+#include <promtact/base/text/json_writer.hpp>
 
 namespace promtact::service {
 namespace {

@@ -4,7 +4,7 @@
 
 #include <filesystem>
 
-#include <promtact/base/mount_table.hpp>
+#include <promtact/base/host/mount_table.hpp>
 
 namespace promtact::service {
 

@@ -3,7 +3,7 @@
 #include "disk/program_file.hpp"
 
 #include <promtact/base/json_reader.hpp>
-#include <promtact/base/json_writer.hpp>
+#include <promtact/base/text/json_writer.hpp>
 
 namespace promtact::service {
 namespace {

@@ -9,10 +9,10 @@
 #include <utility>
 #include <vector>
 
-#include <promtact/base/log.hpp>
+#include <promtact/base/os/log.hpp>
 
 #include "disk/loss_record.hpp"
-#include "disk/remains.hpp"
+#include "salvage.hpp"
 #include "disk/store_files.hpp"
 
 namespace promtact::service {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include "disk/remains.hpp"
+#include "salvage.hpp"
 
 #include <algorithm>
 #include <span>

@@ -5,7 +5,7 @@
 #include <cerrno>
 #include <vector>
 
-#include <promtact/base/log.hpp>
+#include <promtact/base/os/log.hpp>
 #include <promtact/wal/format.hpp>
 #include <promtact/wal/snapshot_store.hpp>
 

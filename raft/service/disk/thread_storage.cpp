@@ -15,7 +15,7 @@
 #include <unistd.h>
 
 #include <promtact/base/file_storage.hpp>
-#include <promtact/base/sys.hpp>
+#include <promtact/base/os/sys.hpp>
 
 namespace promtact::service {
 namespace {

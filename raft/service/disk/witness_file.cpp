@@ -8,7 +8,7 @@
 #include <promtact/base/assert.hpp>
 #include <promtact/base/bytes.hpp>
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/log.hpp>
+#include <promtact/base/os/log.hpp>
 
 namespace promtact::service {
 namespace {

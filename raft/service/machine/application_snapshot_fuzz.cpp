@@ -8,7 +8,7 @@
 #include <promtact/base/assert.hpp>
 #include <promtact/base/bytes.hpp>
 
-#include "disk/state.hpp"
+#include "state.hpp"
 
 namespace {
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include "disk/capacity.hpp"
+#include "capacity.hpp"
 
 #include <algorithm>
 
@@ -8,7 +8,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#include <promtact/base/control_groups.hpp>
+#include <promtact/base/host/control_groups.hpp>
 #include <promtact/base/numbers.hpp>
 
 namespace promtact::service {

@@ -7,7 +7,7 @@
 #include <cstdint>
 #include <string>
 
-#include <promtact/base/mount_table.hpp>
+#include <promtact/base/host/mount_table.hpp>
 
 namespace promtact::service {
 

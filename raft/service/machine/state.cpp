@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include "disk/state.hpp"
+#include "state.hpp"
 
 #include <promtact/base/numbers.hpp>
 #include <promtact/raft/configuration_entry.hpp>

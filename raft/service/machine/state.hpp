@@ -16,9 +16,9 @@
 #include <promtact/wire/frame.hpp>
 #include <promtact/wire/identity.hpp>
 
-#include "disk/forgotten_writes.hpp"
+#include "forgotten_writes.hpp"
 #include "disk/lineage.hpp"
-#include "machine/hosted_machine.hpp"
+#include "hosted_machine.hpp"
 
 namespace promtact::service {
 

@@ -7,7 +7,7 @@
 #include <fcntl.h>
 
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/log.hpp>
+#include <promtact/base/os/log.hpp>
 
 #include "net/server.hpp"
 

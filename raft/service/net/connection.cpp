@@ -8,7 +8,7 @@
 #include <netinet/tcp.h>
 
 #include <promtact/base/bytes.hpp>
-#include <promtact/base/log.hpp>
+#include <promtact/base/os/log.hpp>
 #include <promtact/wire/client.hpp>
 #include <promtact/wire/codec.hpp>
 

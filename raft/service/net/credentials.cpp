@@ -3,7 +3,7 @@
 #include "net/credentials.hpp"
 
 #include <promtact/base/clock.hpp>
-#include <promtact/base/log.hpp>
+#include <promtact/base/os/log.hpp>
 
 namespace promtact::service {
 

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <array>
 
-#include <promtact/base/log.hpp>
+#include <promtact/base/os/log.hpp>
 
 #include "net/server.hpp"
 

@@ -12,8 +12,8 @@
 #include <sys/resource.h>
 
 #include <promtact/base/clock.hpp>
-#include <promtact/base/kernel_text.hpp>
-#include <promtact/base/log.hpp>
+#include <promtact/base/host/kernel_text.hpp>
+#include <promtact/base/os/log.hpp>
 #include <promtact/base/text.hpp>
 
 #include "disk/private_tmp.hpp"

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include <promtact/base/assert.hpp>
-#include <promtact/base/log.hpp>
+#include <promtact/base/os/log.hpp>
 #include <promtact/wire/codec.hpp>
 
 namespace promtact::service {

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <cstddef>
 
-#include <promtact/base/log.hpp>
+#include <promtact/base/os/log.hpp>
 #include <promtact/raft/quorum.hpp>
 
 namespace promtact::service {

@@ -12,7 +12,7 @@
 #include <promtact/raft/core.hpp>
 #include <promtact/wire/peer.hpp>
 
-#include "disk/state.hpp"
+#include "machine/state.hpp"
 
 namespace promtact::service {
 

@@ -6,7 +6,7 @@
 #include <chrono>
 #include <vector>
 
-#include <promtact/base/log.hpp>
+#include <promtact/base/os/log.hpp>
 #include <promtact/base/text.hpp>
 
 namespace promtact::service {

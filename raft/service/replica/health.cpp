@@ -7,7 +7,7 @@
 #include <vector>
 
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/log.hpp>
+#include <promtact/base/os/log.hpp>
 #include <promtact/base/text.hpp>
 
 namespace promtact::service {

@@ -6,7 +6,7 @@
 #include <algorithm>
 
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/log.hpp>
+#include <promtact/base/os/log.hpp>
 
 #include "replica/replica.hpp"
 

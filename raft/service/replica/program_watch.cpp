@@ -7,7 +7,7 @@
 
 #include <promtact/base/bytes.hpp>
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/log.hpp>
+#include <promtact/base/os/log.hpp>
 #include <promtact/base/trace_hash.hpp>
 
 namespace promtact::service {

@@ -5,7 +5,7 @@
 #include "replica/replica.hpp"
 
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/log.hpp>
+#include <promtact/base/os/log.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/wire/peer.hpp>
 

@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <utility>
 
-#include <promtact/base/log.hpp>
+#include <promtact/base/os/log.hpp>
 
 #include "replica/replica.hpp"
 

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/log.hpp>
+#include <promtact/base/os/log.hpp>
 #include <promtact/base/numbers.hpp>
 #include <promtact/kv/command.hpp>
 

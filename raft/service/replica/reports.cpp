@@ -4,7 +4,7 @@
 // What members tell each other beside Raft, and what follows from it.
 #include <algorithm>
 
-#include <promtact/base/log.hpp>
+#include <promtact/base/os/log.hpp>
 #include <promtact/wire/peer.hpp>
 
 #include "replica/replica.hpp"

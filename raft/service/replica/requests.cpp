@@ -6,7 +6,7 @@
 
 #include <promtact/base/text.hpp>
 
-#include "disk/session_ids.hpp"
+#include "machine/session_ids.hpp"
 #include "replica/replica.hpp"
 
 namespace promtact::service {

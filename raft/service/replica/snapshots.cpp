@@ -7,7 +7,7 @@
 #include <utility>
 
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/log.hpp>
+#include <promtact/base/os/log.hpp>
 
 namespace promtact::service {
 namespace {

@@ -7,7 +7,7 @@
 #include <tuple>
 #include <utility>
 
-#include <promtact/base/log.hpp>
+#include <promtact/base/os/log.hpp>
 #include <promtact/raft/quorum.hpp>
 
 namespace promtact::service {

@@ -18,7 +18,7 @@
 
 #include <promtact/raft/core.hpp>
 
-#include "disk/state.hpp"
+#include "machine/state.hpp"
 #include "replica/application_report.hpp"
 #include "replica/node.hpp"
 #include "replica/program_watch.hpp"

@@ -6,7 +6,7 @@
 #include <bit>
 #include <charconv>
 
-#include <promtact/base/metrics_text.hpp>
+#include <promtact/base/text/metrics_text.hpp>
 
 #include "replica/replica.hpp"
 

@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "disk/backup_file.hpp"
-#include "sim/probes.hpp"
+#include "sim/oracles/probes.hpp"
 
 namespace promtact::service_sim {
 

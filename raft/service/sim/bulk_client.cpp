@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include "sim/ballast.hpp"
+#include "bulk_client.hpp"
 
 #include <algorithm>
 

@@ -11,7 +11,7 @@
 #include <string>
 #include <string_view>
 
-#include "sim/caller.hpp"
+#include "caller.hpp"
 
 namespace promtact::service_sim {
 

@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include <promtact/base/log.hpp>
+#include <promtact/base/os/log.hpp>
 
 namespace promtact::service_sim {
 namespace {

@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "sim/machine.hpp"
-#include "sim/machine_oracle.hpp"
+#include "sim/oracles/machine_oracle.hpp"
 
 namespace promtact::service_sim {
 

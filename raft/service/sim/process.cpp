@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include <promtact/base/log.hpp>
+#include <promtact/base/os/log.hpp>
 #include <promtact/base/numbers.hpp>
 #include <promtact/wire/peer.hpp>
 

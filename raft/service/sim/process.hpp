@@ -14,7 +14,7 @@
 #include <promtact/wire/client.hpp>
 
 #include "replica/node.hpp"
-#include "sim/conduct.hpp"
+#include "sim/oracles/server_oracle.hpp"
 #include "sim/sim_host.hpp"
 
 namespace promtact::service_sim {

@@ -11,18 +11,18 @@
 #include <memory>
 #include <utility>
 
-#include <promtact/base/log.hpp>
+#include <promtact/base/os/log.hpp>
 #include <promtact/service_sim/machine_protocol.hpp>
 #include <promtact/service_sim/protocol.hpp>
 #include <promtact/sim/protocol.hpp>
 
 #include "machine/hosted_machine.hpp"
 #include "sim/admin.hpp"
-#include "sim/audit.hpp"
-#include "sim/durability.hpp"
+#include "sim/oracles/audit.hpp"
+#include "sim/oracles/durability.hpp"
 #include "sim/machine_clients.hpp"
-#include "sim/nemesis.hpp"
-#include "sim/rewind.hpp"
+#include "sim/faults/nemesis.hpp"
+#include "sim/faults/rewind.hpp"
 
 namespace promtact::service_sim {
 namespace {

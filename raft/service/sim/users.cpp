@@ -9,7 +9,7 @@
 #include <promtact/sim/clients.hpp>
 
 #include "disk/backup_file.hpp"
-#include "sim/durability.hpp"
+#include "sim/oracles/durability.hpp"
 
 namespace promtact::service_sim {
 

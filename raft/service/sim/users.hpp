@@ -16,7 +16,7 @@
 #include <promtact/base/history.hpp>
 #include <promtact/sim/session.hpp>
 
-#include "sim/ballast.hpp"
+#include "bulk_client.hpp"
 #include "sim/machine.hpp"
 
 namespace promtact::service_sim {

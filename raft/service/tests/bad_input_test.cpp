@@ -5,7 +5,7 @@
 #include <sys/resource.h>
 
 #include <promtact/base/choice.h>
-#include <promtact/base/process.hpp>
+#include <promtact/base/os/process.hpp>
 #include <promtact/base/text.hpp>
 
 #include "fixture_internal.hpp"

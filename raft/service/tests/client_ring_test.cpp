@@ -6,7 +6,7 @@
 #include <set>
 
 #include <promtact/base/choice.h>
-#include <promtact/base/process.hpp>
+#include <promtact/base/os/process.hpp>
 
 #include "fixture_internal.hpp"
 

@@ -4,7 +4,7 @@
 // Stopped members whose data directories are moved, or put back from an older copy.
 #include <filesystem>
 
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/read_file.hpp>
 #include <promtact/service/backup.hpp>
 
 #include "tests/fixture_internal.hpp"

@@ -17,8 +17,8 @@
 #include <gtest/gtest.h>
 
 #include <promtact/base/bytes.hpp>
-#include <promtact/base/log.hpp>
-#include <promtact/base/sys.hpp>
+#include <promtact/base/os/log.hpp>
+#include <promtact/base/os/sys.hpp>
 #include <promtact/client/client.hpp>
 #include <promtact/service/server.hpp>
 #include <promtact/wire/codec.hpp>

@@ -6,7 +6,7 @@
 #include <fstream>
 #include <string>
 
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/read_file.hpp>
 #include <promtact/wal/format.hpp>
 
 #include "fixture_internal.hpp"

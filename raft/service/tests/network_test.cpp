@@ -3,7 +3,7 @@
 #include <array>
 #include <list>
 
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/read_file.hpp>
 
 #include "disk/private_tmp.hpp"
 #include "fixture_internal.hpp"

@@ -3,7 +3,7 @@
 #include <filesystem>
 #include <fstream>
 
-#include "disk/capacity.hpp"
+#include "machine/capacity.hpp"
 #include "fixture_internal.hpp"
 #include "replica/node.hpp"
 

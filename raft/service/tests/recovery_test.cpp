@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/read_file.hpp>
 #include <promtact/service/backup.hpp>
 #include <promtact/wire/peer.hpp>
 

@@ -4,11 +4,11 @@
 // Data directories and backups written by released commits (see wal/testdata/README.md).
 #include <filesystem>
 
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/read_file.hpp>
 #include <promtact/service/backup.hpp>
 #include <promtact/wire/codec.hpp>
 
-#include "disk/state.hpp"
+#include "machine/state.hpp"
 #include "fixture_internal.hpp"
 #include "test_paths.hpp"
 

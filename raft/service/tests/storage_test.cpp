@@ -3,7 +3,7 @@
 #include <cstring>
 #include <fstream>
 
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/read_file.hpp>
 #include <promtact/service/backup.hpp>
 
 #include "confined.hpp"

@@ -10,8 +10,8 @@
 #include <unistd.h>
 
 #include <promtact/base/clock.hpp>
-#include <promtact/base/process.hpp>
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/process.hpp>
+#include <promtact/base/os/read_file.hpp>
 #include <promtact/base/text.hpp>
 
 #include "fixture_internal.hpp"

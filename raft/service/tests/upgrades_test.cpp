@@ -5,7 +5,7 @@
 #include <filesystem>
 #include <unordered_set>
 
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/read_file.hpp>
 #include <promtact/service/backup.hpp>
 
 #include "disk/data_directory.hpp"

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include <promtact/raft_sim/equivalence.hpp>
+#include <promtact/equivalence/equivalence.hpp>
 
 #include "cluster.hpp"
 

@@ -4,7 +4,7 @@
 // A thousand seeds of each of the seven campaigns, compared at every step.
 #include <gtest/gtest.h>
 
-#include <promtact/raft_sim/equivalence.hpp>
+#include <promtact/equivalence/equivalence.hpp>
 
 namespace promtact::raft_sim {
 namespace {

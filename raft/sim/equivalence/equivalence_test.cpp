@@ -2,7 +2,7 @@
 // Copyright the Promtact authors
 #include <gtest/gtest.h>
 
-#include <promtact/raft_sim/equivalence.hpp>
+#include <promtact/equivalence/equivalence.hpp>
 
 namespace promtact::raft_sim {
 namespace {

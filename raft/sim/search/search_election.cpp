@@ -5,8 +5,8 @@
 #include <algorithm>
 #include <vector>
 
-#include "ghost_internal.hpp"
-#include "quorums.hpp"
+#include "oracles/ghost_internal.hpp"
+#include "oracles/quorums.hpp"
 
 namespace promtact::raft_sim {
 namespace {

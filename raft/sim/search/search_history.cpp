@@ -4,8 +4,8 @@
 
 #include <algorithm>
 
-#include "ghost_internal.hpp"
-#include "quorums.hpp"
+#include "oracles/ghost_internal.hpp"
+#include "oracles/quorums.hpp"
 #include "search_election.hpp"
 
 namespace promtact::raft_sim {

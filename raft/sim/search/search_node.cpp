@@ -6,8 +6,8 @@
 
 #include <promtact/raft/configuration_entry.hpp>
 
-#include "ghost_internal.hpp"
-#include "promises.hpp"
+#include "oracles/ghost_internal.hpp"
+#include "oracles/promises.hpp"
 
 namespace promtact::raft_sim {
 namespace {

@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "ghost.hpp"
+#include "oracles/ghost.hpp"
 
 namespace promtact::raft_sim {
 

@@ -1,3 +1,3 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright the Promtact authors
-"""The rules of tools/tidy.py, one module per family."""
+"""The rules of tools/lint/tidy.py, one module per family."""

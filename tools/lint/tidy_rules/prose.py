@@ -19,7 +19,7 @@ WORKPLACE = [
 ]
 TEXT_SUFFIXES = (".cpp", ".hpp", ".c", ".h", ".py", ".sh", ".cmake", ".md", ".txt", ".json",
                  ".in", ".mk", "Makefile")
-SELF = ("tools/tidy_rules/", "tools/tidy_test.py")
+SELF = ("tools/lint/tidy_rules/", "tools/lint/tidy_test.py")
 TYPE = re.compile(r"^(?:template\s*<[^;{]*>\s*)?(?:enum\s+)?(?:class|struct|union)\s+"
                   r"(?:\[\[\w+\]\]\s*)?(?:alignas\([^)]*\)\s*)?(\w+)[^;()]*$", re.DOTALL)
 FUNCTION = re.compile(r"\b([a-z_]\w*)\s*\([^;{}]*\)\s*(?:const|noexcept|->[^;{]*|\s)*$", re.DOTALL)

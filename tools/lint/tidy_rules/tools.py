@@ -77,7 +77,7 @@ def check_shell(tree):
 
 def check_spelling(tree):
     program = need("codespell")
-    ignored = "tools/spelling_ignore.txt"
+    ignored = "tools/lint/spelling_ignore.txt"
     words = ["--ignore-words", ignored] if tree.exists(ignored) else []
     words += ["--ignore-regex", r"\\[nt]\w+"]  # "\nText" is no word that starts with n
     paths = [path for path in filter(tree.wanted, tree.paths)

@@ -1,3 +1,3 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright the Promtact authors
-"""The parts of tools/nightly."""
+"""The parts of tools/release/nightly."""

@@ -45,9 +45,9 @@ def ci_step(step: str, minutes: int, what: str, reads: Words = ()) -> Campaign:
 
 def on_modelled_hosts(name: str, minutes: int, what: str, script: str, program: str) -> Campaign:
     """Unlike the verb of that name, it rewrites no page, and keeps the exit code 77."""
-    command = (*PYTHON, f"gates/testing/etcd_hosts/{script}", program,
+    command = (*PYTHON, f"verification/selftest/etcd_hosts/{script}", program,
                "build/release/gates/promtact_model_disk")
-    reads = (r"^gates/testing/etcd_hosts/(?!.*_test\.py)", "^harness/commands/gates", *PROGRAM)
+    reads = (r"^verification/selftest/etcd_hosts/(?!.*_test\.py)", "^harness/commands/gates", *PROGRAM)
     return Campaign(name, minutes, what, command, reads,
                     built("release", "promtact promtact_host promtact_model_disk"),
                     units=("gates", "chaos"))
@@ -98,14 +98,14 @@ def test_campaigns() -> list[Campaign]:
                  (*PYTHON, "verification/campaigns/growth.py", PROMTACT),
                  (*SCRIPTS, "^examples/scenarios/"), built("release", "promtact")),
         Campaign("rolling-upgrade", 45, "a running service upgrades from the last release and back",
-                 ("tools/upgrade_test.sh", PROMTACT), ("upgrade_test", "^tools/tidy_rules/changes"),
+                 ("tools/release/upgrade_test.sh", PROMTACT), ("upgrade_test", "^tools/lint/tidy_rules/changes"),
                  built("release", "promtact")),
         Campaign("archive", 30, "a build from the source archive passes the host's gates",
-                 ("tools/archive_test.sh",), ("^tools/.*archive", r"^\.gitattributes", *CI)),
+                 ("tools/release/archive_test.sh",), ("^tools/.*archive", r"^\.gitattributes", *CI)),
         Campaign("mutant-tests", 30, "the mutants build, and a sample of them is killed",
                  (*MAKE, "mutants"), TESTS + VERBS),
         Campaign("campaign-tests", 45, "the tests labelled campaign, except the 3 longest",
-                 ("tools/run_tests.sh", "--test-dir", "build/dev", "-L", "campaign",
+                 ("tools/build/run_tests.sh", "--test-dir", "build/dev", "-L", "campaign",
                   "-E", "^(WalCrashCampaign|WalKillCampaign|PowercutSubjects)[.]"),
                  TESTS, built("dev", "all promtact_long_tests")),
         on_modelled_hosts("test-watch", 45, "`gates watch` agrees with the clients of real servers",
@@ -113,7 +113,7 @@ def test_campaigns() -> list[Campaign]:
         on_modelled_hosts("test-watch-probed", 45, "the same for a watch with a probe",
                           "watch_probed.py", PROMTACT),
         Campaign("newest-debian", 60, "the build with Debian testing's compiler and libraries",
-                 ("env", "SUITE=testing", "tools/bare_debian.sh", "release"),
+                 ("env", "SUITE=testing", "tools/release/bare_debian.sh", "release"),
                  ("^tools/bare_debian", *CI)),
         ci_step("slow", 90, "the tests that take too long for CI",  # some run a guide's commands
                 (r"^(?!results/|docs/accuracy/|CHANGELOG|README)",)),
@@ -121,7 +121,7 @@ def test_campaigns() -> list[Campaign]:
                           "compare.py", f"{PROMTACT}-host"),
         Campaign("kernels", 90, "the README's commands on stock kernels, on arm64 and in Podman",
                  (*MAKE, "test-kernels", "PAGE=build/kernels/platforms.md"),
-                 ("^verification/kernels/", "^tools/portable/", *VERBS)),
+                 ("^verification/selftest/kernels/", "^tools/release/portable/", *VERBS)),
         wal_campaign("wal-kills", 60, "a WAL writer, killed 10,000 times",
                      "wal_kill_campaign_tests"),
         wal_campaign("wal-crash-images", 120, "the WAL recovers a million crash images",

@@ -19,7 +19,7 @@ SUMMARY = "results/RELEASE.md"
 OUTSIDE_PRODUCT = re.compile(
     r"^(\.|docs/|results/|tools/|gates/testing/|verification/(campaigns|findings|kernels)/)"
     r"|/(corpus|subjects|testdata|tests)/|\.md$|_(test|bench|fuzz|campaign)\.(cpp|py|sh)$")
-TEMPLATE_PAGE = re.compile(r"engine/sim/skeleton/.*\.md$")  # compiled into the program
+TEMPLATE_PAGE = re.compile(r"harness/templates/.*\.md$")  # compiled into the program
 
 
 def git(*words: str) -> str:

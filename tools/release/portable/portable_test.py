@@ -99,7 +99,7 @@ class File(Scratch):
             self.assertTrue(path.read_text(encoding="utf-8").strip() in text, path)
 
     def test_packaging_refuses_the_ordinary_program(self):
-        refused = run(sys.executable, TOP / "tools/portable/package.py", ORDINARY, self.work,
+        refused = run(sys.executable, TOP / "tools/release/portable/package.py", ORDINARY, self.work,
                       exits=(1,))
         self.assertIn("is not the portable file", refused.stderr)
         self.assertEqual(list(self.work.iterdir()), [])
@@ -109,7 +109,7 @@ class Image(Scratch):
     def test_skopeo_and_umoci_unpack_a_working_image(self):
         version = run(PORTABLE, "version", "-short").stdout.strip()
         name = f"promtact-{version}-linux-{os.uname().machine}"
-        run(sys.executable, TOP / "tools/portable/package.py", PORTABLE, self.work)
+        run(sys.executable, TOP / "tools/release/portable/package.py", PORTABLE, self.work)
         run("sha256sum", "--check", f"{name}.sha256", cwd=self.work)
         self.assertEqual(run(self.work / name, "version", "-short").stdout.strip(), version)
         run("skopeo", "copy", f"oci-archive:{name}.oci.tar:{version}", "oci:layout:copy",

@@ -5,7 +5,7 @@
 # Collects what the LGPL asks a distributor of the portable file to offer: Promtact's source at the
 # file's revision, and Debian's source packages of the LGPL libraries at the linked versions.
 #
-#   tools/portable/sources.sh PORTABLE_FILE DIRECTORY [EMULATOR]
+#   tools/release/portable/sources.sh PORTABLE_FILE DIRECTORY [EMULATOR]
 #
 # MIRROR names a Debian archive to use instead of those in this machine's apt sources.
 set -euo pipefail
@@ -26,8 +26,8 @@ trap 'rm -rf "$work"' EXIT
 mkdir -p "$work/$name"
 git -C "$top" archive --prefix=promtact/ -o "$work/$name/promtact-$revision.tar.gz" "$revision"
 
-# shellcheck source=tools/portable/private_apt.sh
-source "$top/tools/portable/private_apt.sh"
+# shellcheck source=tools/release/portable/private_apt.sh
+source "$top/tools/release/portable/private_apt.sh"
 private_apt "$work" deb-src
 (cd "$work/$name" && "${apt[@]}" source --only-source --download-only "${wanted[@]}") ||
   die "cannot download ${wanted[*]}; upgrade the packages and rebuild, or set MIRROR to an archive that has them"

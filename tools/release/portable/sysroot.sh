@@ -8,8 +8,8 @@
 # MIRROR names a Debian archive to use instead of those in this machine's apt sources.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-# shellcheck source=tools/portable/private_apt.sh
-source tools/portable/private_apt.sh
+# shellcheck source=tools/release/portable/private_apt.sh
+source tools/release/portable/private_apt.sh
 sysroot=$PWD/build/arm64/sysroot
 
 if [[ ! -r $keyring ]] || ! hash apt-get aarch64-linux-gnu-g++ qemu-aarch64; then

@@ -4,7 +4,7 @@
 // The `cpu` fault: a bandwidth limit on a cgroup that the run creates for the node.
 #pragma once
 
-#include <promtact/base/process.hpp>
+#include <promtact/base/os/process.hpp>
 #include <promtact/chaos/plan.hpp>
 
 namespace promtact::chaos {

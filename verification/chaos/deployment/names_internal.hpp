@@ -9,7 +9,7 @@
 
 #include <netinet/in.h>
 
-#include <promtact/chaos/machine.hpp>
+#include <promtact/sandbox/machine.hpp>
 #include <promtact/chaos/network.hpp>
 
 #include "zone_internal.hpp"

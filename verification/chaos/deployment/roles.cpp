@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include <promtact/base/text.hpp>
-#include <promtact/chaos/machine.hpp>
+#include <promtact/sandbox/machine.hpp>
 
 #include "roles_internal.hpp"
 

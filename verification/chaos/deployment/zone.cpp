@@ -5,7 +5,7 @@
 
 #include <arpa/inet.h>
 
-#include <promtact/chaos/machine.hpp>
+#include <promtact/sandbox/machine.hpp>
 
 #include "roles_internal.hpp"
 #include "zone_internal.hpp"

@@ -9,7 +9,7 @@
 
 #include <fmt/core.h>
 
-#include <promtact/base/list_directory.hpp>
+#include <promtact/base/os/list_directory.hpp>
 
 #include "container_layer_internal.hpp"
 

@@ -11,9 +11,9 @@
 #include <sys/stat.h>
 
 #include <promtact/base/durations.hpp>
-#include <promtact/posix/draw.hpp>
-#include <promtact/posix/image.hpp>
-#include <promtact/posix/mount.hpp>
+#include <promtact/crash_model/draw.hpp>
+#include <promtact/crash_model/image.hpp>
+#include <promtact/crash_model/mount.hpp>
 
 #include "node_disk_internal.hpp"
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <promtact/base/choice.hpp>
-#include <promtact/posix/mount.hpp>
+#include <promtact/crash_model/mount.hpp>
 
 #include "node_disk_internal.hpp"
 

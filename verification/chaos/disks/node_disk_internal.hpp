@@ -6,9 +6,9 @@
 
 #include <map>
 
-#include <promtact/base/process.hpp>
+#include <promtact/base/os/process.hpp>
 #include <promtact/chaos/run.hpp>
-#include <promtact/powercut/volume.hpp>
+#include <promtact/block/volume.hpp>
 
 #include "disk_support_internal.hpp"
 

@@ -11,8 +11,8 @@
 #include <unistd.h>
 
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/kernel_text.hpp>
-#include <promtact/base/mount_table.hpp>
+#include <promtact/base/host/kernel_text.hpp>
+#include <promtact/base/host/mount_table.hpp>
 #include <promtact/sandbox/layer.hpp>
 
 #include "outside_files_internal.hpp"

@@ -8,7 +8,7 @@
 #include <span>
 #include <utility>
 
-#include <promtact/base/json_writer.hpp>
+#include <promtact/base/text/json_writer.hpp>
 #include <promtact/workload/driver.hpp>
 
 #include "cue_internal.hpp"

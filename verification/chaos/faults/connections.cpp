@@ -13,7 +13,7 @@
 #include <fmt/core.h>
 
 #include <promtact/base/numbers.hpp>
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/read_file.hpp>
 
 #include "connections_internal.hpp"
 

@@ -2,7 +2,7 @@
 // Copyright the Promtact authors
 #include <algorithm>
 
-#include <promtact/base/name_part.hpp>
+#include <promtact/base/os/name_part.hpp>
 
 #include "event_shapes_internal.hpp"
 

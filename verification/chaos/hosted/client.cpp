@@ -5,7 +5,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include <promtact/base/json_line.hpp>
+#include <promtact/base/text/json_line.hpp>
 #include <promtact/base/numbers.hpp>
 #include <promtact/workload/driver.hpp>
 #include <promtact/workload/json_lines.hpp>

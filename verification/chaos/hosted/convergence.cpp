@@ -9,7 +9,7 @@
 #include <fmt/ranges.h>
 
 #include <promtact/base/numbers.hpp>
-#include <promtact/base/seconds_text.hpp>
+#include <promtact/base/text/seconds_text.hpp>
 
 #include "convergence_internal.hpp"
 

@@ -7,7 +7,7 @@
 #include <fmt/ranges.h>
 
 #include <promtact/base/durations.hpp>
-#include <promtact/base/json_line.hpp>
+#include <promtact/base/text/json_line.hpp>
 
 #include "control_internal.hpp"
 #include "declaration_internal.hpp"

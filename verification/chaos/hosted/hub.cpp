@@ -11,11 +11,11 @@
 #include <fmt/ranges.h>
 
 #include <promtact/base/choice.hpp>
-#include <promtact/base/json_line.hpp>
+#include <promtact/base/text/json_line.hpp>
 
 #include "control_internal.hpp"
 #include "hub_internal.hpp"
-#include "nodes/wall_clock_internal.hpp"
+#include "tracing/wall_clock_internal.hpp"
 #include "plan/hosted_plan_internal.hpp"
 #include "verdict/violations_internal.hpp"
 

@@ -4,7 +4,7 @@
 
 #include <fmt/core.h>
 
-#include <promtact/base/json_line.hpp>
+#include <promtact/base/text/json_line.hpp>
 #include <promtact/base/text.hpp>
 
 #include "control_internal.hpp"

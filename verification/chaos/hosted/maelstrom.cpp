@@ -5,7 +5,7 @@
 #include <fmt/core.h>
 
 #include <promtact/base/choice.hpp>
-#include <promtact/base/json_line.hpp>
+#include <promtact/base/text/json_line.hpp>
 #include <promtact/base/text.hpp>
 
 #include "control_internal.hpp"

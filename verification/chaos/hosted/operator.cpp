@@ -6,7 +6,7 @@
 #include <fmt/ranges.h>
 
 #include <promtact/base/choice.hpp>
-#include <promtact/base/json_line.hpp>
+#include <promtact/base/text/json_line.hpp>
 
 #include "operator_internal.hpp"
 

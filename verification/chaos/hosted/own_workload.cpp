@@ -7,7 +7,7 @@
 #include <fmt/core.h>
 
 #include <promtact/base/choice.hpp>
-#include <promtact/base/json_line.hpp>
+#include <promtact/base/text/json_line.hpp>
 #include <promtact/consistency/counter.hpp>
 
 #include "own_workload_internal.hpp"

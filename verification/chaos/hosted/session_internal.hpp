@@ -4,7 +4,7 @@
 // What a run does besides the usual when its nodes are hosted programs.
 #pragma once
 
-#include <promtact/base/json_writer.hpp>
+#include <promtact/base/text/json_writer.hpp>
 #include <promtact/workload/driver.hpp>
 
 #include "client_internal.hpp"

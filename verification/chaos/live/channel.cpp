@@ -14,9 +14,9 @@
 #include <fmt/core.h>
 
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/kernel_text.hpp>
+#include <promtact/base/host/kernel_text.hpp>
 #include <promtact/base/numbers.hpp>
-#include <promtact/base/pass_descriptor.hpp>
+#include <promtact/base/os/pass_descriptor.hpp>
 #include <promtact/base/text.hpp>
 
 #include "channel_internal.hpp"

@@ -9,10 +9,10 @@
 #include <sys/socket.h>
 
 #include <promtact/base/numbers.hpp>
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/read_file.hpp>
 #include <promtact/ebpf/port_shared.h>
 
-#include "prod_internal.hpp"
+#include "idle_connections_internal.hpp"
 
 namespace promtact::chaos::live {
 namespace prod {

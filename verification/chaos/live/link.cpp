@@ -11,11 +11,11 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include <promtact/base/held_disks.hpp>
-#include <promtact/base/job_limits.hpp>
-#include <promtact/base/shell_word.hpp>
-#include <promtact/chaos/sandbox.hpp>
-#include <promtact/chaos/verdict.hpp>
+#include <promtact/base/storage/held_disks.hpp>
+#include <promtact/base/host/job_limits.hpp>
+#include <promtact/base/text/shell_word.hpp>
+#include <promtact/sandbox/sandbox.hpp>
+#include <promtact/sandbox/verdict.hpp>
 
 #include "channel_internal.hpp"
 #include "forwarder_internal.hpp"

@@ -9,7 +9,7 @@
 
 #include "faults/relay_internal.hpp"
 #include "link_faults_internal.hpp"
-#include "prod_internal.hpp"
+#include "idle_connections_internal.hpp"
 
 namespace promtact::chaos::live {
 namespace {

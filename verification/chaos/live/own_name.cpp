@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/read_file.hpp>
 #include <promtact/sandbox/cover.hpp>
 
 #include "own_name_internal.hpp"

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright the Promtact authors
 promtact_library(node_host UNIT verification/chaos/node_host
-  SOURCES datagrams.cpp files.cpp maelstrom_program.cpp node_program.cpp station.cpp
+  SOURCES datagrams.cpp files.cpp maelstrom_program.cpp node_program.cpp endpoints.cpp
   DEPENDS promtact::base
   PRIVATE promtact::chaos promtact::cli promtact::netns promtact::sim_main fmt::fmt)
 promtact_test(node_host FILES hosted_test.cpp

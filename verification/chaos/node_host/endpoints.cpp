@@ -15,14 +15,14 @@
 
 #include <promtact/base/durations.hpp>
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/json_line.hpp>
+#include <promtact/base/text/json_line.hpp>
 #include <promtact/base/numbers.hpp>
-#include <promtact/harness/word.hpp>
+#include <promtact/cli/word.hpp>
 #include <promtact/netns/fabric.hpp>
 #include <promtact/node_host/host.hpp>
 #include <promtact/sim/program_wire.hpp>
 
-#include "station_internal.hpp"
+#include "endpoints_internal.hpp"
 
 namespace promtact::node_host {
 namespace {

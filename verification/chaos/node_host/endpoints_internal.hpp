@@ -7,7 +7,7 @@
 #include <chrono>
 #include <filesystem>
 
-#include <promtact/base/process.hpp>
+#include <promtact/base/os/process.hpp>
 
 #include "chaos/hosted/control_internal.hpp"
 #include "chaos/hosted/line_stream_internal.hpp"

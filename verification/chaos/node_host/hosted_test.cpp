@@ -4,7 +4,7 @@
 #include <gtest/gtest.h>
 
 #include <promtact/base/choice.hpp>
-#include <promtact/chaos_search/program_scenario.hpp>
+#include <promtact/search/program_scenario.hpp>
 
 #include "chaos/hosted/control_internal.hpp"
 #include "chaos/hosted/session_internal.hpp"

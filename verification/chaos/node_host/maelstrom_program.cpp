@@ -6,7 +6,7 @@
 
 #include <promtact/base/text.hpp>
 
-#include "station_internal.hpp"
+#include "endpoints_internal.hpp"
 
 namespace promtact::node_host {
 namespace {

@@ -7,10 +7,10 @@
 
 #include <fmt/core.h>
 
-#include <promtact/base/json_line.hpp>
+#include <promtact/base/text/json_line.hpp>
 
 #include "files_internal.hpp"
-#include "station_internal.hpp"
+#include "endpoints_internal.hpp"
 
 namespace promtact::node_host {
 namespace {

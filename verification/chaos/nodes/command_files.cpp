@@ -9,7 +9,7 @@
 #include <linux/magic.h>
 
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/list_directory.hpp>
+#include <promtact/base/os/list_directory.hpp>
 #include <promtact/sandbox/file_tree.hpp>
 
 #include "command_files_internal.hpp"

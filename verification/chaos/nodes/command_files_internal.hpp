@@ -6,7 +6,7 @@
 
 #include <set>
 
-#include <promtact/chaos/machine.hpp>
+#include <promtact/sandbox/machine.hpp>
 #include <promtact/chaos/run.hpp>
 #include <promtact/sandbox/overlay.hpp>
 

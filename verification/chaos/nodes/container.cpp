@@ -15,8 +15,8 @@
 #include <linux/capability.h>
 
 #include <promtact/base/atomic_file.hpp>
-#include <promtact/base/job_limits.hpp>
-#include <promtact/base/list_directory.hpp>
+#include <promtact/base/host/job_limits.hpp>
+#include <promtact/base/os/list_directory.hpp>
 #include <promtact/sandbox/file_tree.hpp>
 
 #include "container_internal.hpp"

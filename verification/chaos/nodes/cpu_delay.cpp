@@ -4,8 +4,8 @@
 
 #include <sys/stat.h>
 
-#include <promtact/base/kernel_text.hpp>
-#include <promtact/base/list_directory.hpp>
+#include <promtact/base/host/kernel_text.hpp>
+#include <promtact/base/os/list_directory.hpp>
 
 #include "cpu_delay_internal.hpp"
 #include "deployment/cpu_limits_internal.hpp"

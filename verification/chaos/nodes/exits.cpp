@@ -14,7 +14,7 @@
 
 #include <promtact/base/text.hpp>
 #include <promtact/base/unique_fd.hpp>
-#include <promtact/chaos/sandbox.hpp>
+#include <promtact/sandbox/sandbox.hpp>
 
 #include "exits_internal.hpp"
 #include "log_record_internal.hpp"

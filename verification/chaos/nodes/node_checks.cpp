@@ -7,7 +7,7 @@
 
 #include <unistd.h>
 
-#include <promtact/base/list_directory.hpp>
+#include <promtact/base/os/list_directory.hpp>
 #include <promtact/chaos/invoker.hpp>
 
 #include "nodes_internal.hpp"

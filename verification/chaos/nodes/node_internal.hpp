@@ -9,20 +9,20 @@
 #include <mutex>
 #include <set>
 
-#include <promtact/chaos/sandbox.hpp>
+#include <promtact/sandbox/sandbox.hpp>
 #include <promtact/sandbox/volumes.hpp>
 
 #include "container_internal.hpp"
-#include "container_layer_internal.hpp"
+#include "disks/container_layer_internal.hpp"
 #include "deployment/cpu_limits_internal.hpp"
 #include "deployment/names_internal.hpp"
 #include "exits_internal.hpp"
 #include "hosted/session_internal.hpp"
 #include "log_pipes_internal.hpp"
-#include "node_disk_internal.hpp"
-#include "outside_files_internal.hpp"
+#include "disks/node_disk_internal.hpp"
+#include "disks/outside_files_internal.hpp"
 #include "readiness_internal.hpp"
-#include "wall_clock_internal.hpp"
+#include "tracing/wall_clock_internal.hpp"
 #include "worker_watch_internal.hpp"
 
 namespace promtact::chaos {

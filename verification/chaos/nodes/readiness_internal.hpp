@@ -7,7 +7,7 @@
 #include <chrono>
 #include <list>
 
-#include <promtact/chaos/sandbox.hpp>
+#include <promtact/sandbox/sandbox.hpp>
 #include <promtact/netns/fabric.hpp>
 
 namespace promtact::chaos {

@@ -5,10 +5,10 @@
 
 #include <promtact/base/durations.hpp>
 #include <promtact/base/numbers.hpp>
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/read_file.hpp>
 #include <promtact/chaos/network.hpp>
 #include <promtact/chaos/plan.hpp>
-#include <promtact/powercut/volume.hpp>
+#include <promtact/block/volume.hpp>
 #include <promtact/scenario/kernel.hpp>
 #include <promtact/scenario/read_scenario.hpp>
 

@@ -6,8 +6,8 @@
 
 #include <promtact/base/durations.hpp>
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/list_directory.hpp>
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/list_directory.hpp>
+#include <promtact/base/os/read_file.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/sandbox/volumes.hpp>
 

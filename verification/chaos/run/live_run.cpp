@@ -4,7 +4,7 @@
 #include <thread>
 #include <utility>
 
-#include <promtact/base/private_files.hpp>
+#include <promtact/base/os/private_files.hpp>
 #include <promtact/scenario/kernel.hpp>
 
 #include "conclusion_internal.hpp"

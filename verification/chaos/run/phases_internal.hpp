@@ -6,7 +6,7 @@
 
 #include <chrono>
 
-#include <promtact/base/json_writer.hpp>
+#include <promtact/base/text/json_writer.hpp>
 #include <promtact/chaos/run.hpp>
 
 namespace promtact::chaos {

@@ -14,7 +14,7 @@ from typing import Any
 
 TOP = Path(__file__).resolve().parents[3]
 EXAMPLES = TOP / "examples/chaos"
-BUGS = TOP / "verification/findings/clusters"
+BUGS = TOP / "verification/selftest/findings/clusters"
 # With whether each needs etcd 3.5 to start, or to be free of its bug.
 SCENARIOS = {EXAMPLES / "etcd-search.json": False, EXAMPLES / "etcd-snapshot-search.json": True,
              BUGS / "etcd-14370.json": False, BUGS / "etcd-15271.json": True}

@@ -3,7 +3,7 @@
 promtact_library(chaos_search UNIT verification/chaos/search
   SOURCES draw.cpp episodes.cpp guide.cpp junit.cpp reduce.cpp schedule.cpp search.cpp shrink.cpp
           kinds.cpp outcomes.cpp saved_scenario.cpp summary.cpp trials.cpp
-          headroom.cpp item.cpp moments.cpp pace.cpp program_scenario.cpp seats.cpp
+          headroom.cpp item.cpp moments.cpp pace.cpp program_scenario.cpp positions.cpp
           baseline.cpp checklist.cpp points.cpp
   DEPENDS promtact::base promtact::chaos
   PRIVATE promtact::cli promtact::engine promtact::lin promtact::scenario promtact::sim_main fmt::fmt)

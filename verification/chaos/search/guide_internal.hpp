@@ -6,7 +6,7 @@
 
 #include <array>
 
-#include <promtact/chaos_search/search.hpp>
+#include <promtact/search/search.hpp>
 
 #include "episodes_internal.hpp"
 

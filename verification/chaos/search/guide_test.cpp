@@ -8,8 +8,8 @@
 #include <gmock/gmock.h>
 
 #include <promtact/base/atomic_file.hpp>
-#include <promtact/base/control_groups.hpp>
-#include <promtact/chaos_search/search.hpp>
+#include <promtact/base/host/control_groups.hpp>
+#include <promtact/search/search.hpp>
 #include <promtact/scenario/kernel.hpp>
 
 #include "chaos/verdict/causes_internal.hpp"

@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <thread>
 
-#include <promtact/base/control_groups.hpp>
-#include <promtact/base/job_limits.hpp>
-#include <promtact/base/procfs.hpp>
+#include <promtact/base/host/control_groups.hpp>
+#include <promtact/base/host/job_limits.hpp>
+#include <promtact/base/host/procfs.hpp>
 
 #include "headroom_internal.hpp"
 

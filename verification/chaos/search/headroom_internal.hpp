@@ -6,7 +6,7 @@
 
 #include <cstdint>
 
-#include <promtact/base/mount_table.hpp>
+#include <promtact/base/host/mount_table.hpp>
 
 namespace promtact::chaos {
 

@@ -3,7 +3,7 @@
 #include <array>
 
 #include <promtact/base/durations.hpp>
-#include <promtact/base/json_line.hpp>
+#include <promtact/base/text/json_line.hpp>
 #include <promtact/scenario/read_scenario.hpp>
 
 #include "chaos/faults/cue_internal.hpp"

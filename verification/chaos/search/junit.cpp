@@ -4,9 +4,9 @@
 
 #include <promtact/base/numbers.hpp>
 #include <promtact/base/text.hpp>
-#include <promtact/chaos/sandbox.hpp>
-#include <promtact/chaos_search/junit.hpp>
-#include <promtact/harness/conclusion.hpp>
+#include <promtact/sandbox/sandbox.hpp>
+#include <promtact/search/junit.hpp>
+#include <promtact/cli/conclusion.hpp>
 
 namespace promtact::chaos {
 namespace {

@@ -7,7 +7,7 @@
 #include <set>
 
 #include "outcomes_internal.hpp"
-#include "seats_internal.hpp"
+#include "positions_internal.hpp"
 
 namespace promtact::chaos {
 

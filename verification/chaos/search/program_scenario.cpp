@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include <promtact/chaos_search/program_scenario.hpp>
+#include <promtact/search/program_scenario.hpp>
 
 #include "chaos/hosted/control_internal.hpp"
 #include "chaos/hosted/maelstrom_internal.hpp"

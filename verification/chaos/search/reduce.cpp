@@ -7,12 +7,12 @@
 #include <fmt/core.h>
 
 #include <promtact/base/counted.hpp>
-#include <promtact/base/private_files.hpp>
-#include <promtact/harness/outputs.hpp>
+#include <promtact/base/os/private_files.hpp>
+#include <promtact/cli/outputs.hpp>
 
 #include "chaos/verdict/causes_internal.hpp"
 #include "outcomes_internal.hpp"
-#include "seats_internal.hpp"
+#include "positions_internal.hpp"
 #include "shrink_internal.hpp"
 
 namespace promtact::chaos {

@@ -2,9 +2,9 @@
 // Copyright the Promtact authors
 #include <algorithm>
 
-#include <promtact/base/read_file.hpp>
-#include <promtact/base/saved_failure.hpp>
-#include <promtact/chaos_search/saved_scenario.hpp>
+#include <promtact/base/os/read_file.hpp>
+#include <promtact/base/os/saved_failure.hpp>
+#include <promtact/search/saved_scenario.hpp>
 
 #include "schedule_internal.hpp"
 

@@ -2,10 +2,10 @@
 // Copyright the Promtact authors
 #include <algorithm>
 
-#include <promtact/base/json_line.hpp>
+#include <promtact/base/text/json_line.hpp>
 #include <promtact/base/numbers.hpp>
 
-#include "chaos/nodes/disk_support_internal.hpp"
+#include "chaos/disks/disk_support_internal.hpp"
 #include "schedule_internal.hpp"
 
 namespace promtact::chaos {

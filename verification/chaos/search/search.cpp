@@ -11,12 +11,12 @@
 #include <promtact/base/atomic_file.hpp>
 #include <promtact/base/counted.hpp>
 #include <promtact/base/numbers.hpp>
-#include <promtact/base/private_files.hpp>
-#include <promtact/base/private_outputs.hpp>
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/private_files.hpp>
+#include <promtact/base/os/private_outputs.hpp>
+#include <promtact/base/os/read_file.hpp>
 #include <promtact/base/text.hpp>
-#include <promtact/chaos_search/saved_scenario.hpp>
-#include <promtact/chaos_search/search.hpp>
+#include <promtact/search/saved_scenario.hpp>
+#include <promtact/search/search.hpp>
 #include <promtact/sim/sweep.hpp>
 
 #include "baseline_internal.hpp"

@@ -6,7 +6,7 @@
 #include <gmock/gmock.h>
 
 #include <promtact/base/atomic_file.hpp>
-#include <promtact/chaos_search/search.hpp>
+#include <promtact/search/search.hpp>
 
 #include "chaos/verdict/node_names_internal.hpp"
 #include "chaos/verdict/symptoms_internal.hpp"

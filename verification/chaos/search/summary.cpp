@@ -6,11 +6,11 @@
 #include <fmt/core.h>
 
 #include <promtact/base/counted.hpp>
-#include <promtact/base/json_writer.hpp>
+#include <promtact/base/text/json_writer.hpp>
 #include <promtact/base/numbers.hpp>
-#include <promtact/base/shell_word.hpp>
+#include <promtact/base/text/shell_word.hpp>
 #include <promtact/base/text.hpp>
-#include <promtact/chaos_search/search.hpp>
+#include <promtact/search/search.hpp>
 
 #include "chaos/run/phases_internal.hpp"
 #include "chaos/verdict/node_names_internal.hpp"

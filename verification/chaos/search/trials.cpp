@@ -5,8 +5,8 @@
 
 #include <promtact/base/atomic_file.hpp>
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/private_files.hpp>
-#include <promtact/base/shell_word.hpp>
+#include <promtact/base/os/private_files.hpp>
+#include <promtact/base/text/shell_word.hpp>
 
 #include "trials_internal.hpp"
 

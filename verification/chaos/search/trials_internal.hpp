@@ -12,7 +12,7 @@
 #include <thread>
 
 #include <promtact/chaos/output_directory.hpp>
-#include <promtact/chaos_search/search.hpp>
+#include <promtact/search/search.hpp>
 
 #include "chaos/verdict/symptoms_internal.hpp"
 #include "schedule_internal.hpp"

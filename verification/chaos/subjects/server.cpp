@@ -12,7 +12,7 @@
 #include <poll.h>
 #include <sys/socket.h>
 
-#include <promtact/base/json_line.hpp>
+#include <promtact/base/text/json_line.hpp>
 #include <promtact/raft/core.hpp>
 #include <promtact/wire/peer.hpp>
 

@@ -7,9 +7,9 @@
 #include <gmock/gmock.h>
 
 #include <promtact/base/atomic_file.hpp>
-#include <promtact/base/list_directory.hpp>
-#include <promtact/base/process.hpp>
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/list_directory.hpp>
+#include <promtact/base/os/process.hpp>
+#include <promtact/base/os/read_file.hpp>
 
 #include "fixture_internal.hpp"
 #include "temporary_directory.hpp"

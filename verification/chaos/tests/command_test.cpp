@@ -5,7 +5,7 @@
 #include <csignal>
 
 #include <promtact/chaos/network.hpp>
-#include <promtact/powercut/volume.hpp>
+#include <promtact/block/volume.hpp>
 #include <promtact/trace/seccomp_filter.hpp>
 
 #include "command_fixture_internal.hpp"

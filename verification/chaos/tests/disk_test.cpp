@@ -7,7 +7,7 @@
 #include <promtact/base/choice.hpp>
 #include <promtact/base/numbers.hpp>
 #include <promtact/base/text.hpp>
-#include <promtact/powercut/volume.hpp>
+#include <promtact/block/volume.hpp>
 
 #include "command_fixture_internal.hpp"
 

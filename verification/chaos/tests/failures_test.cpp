@@ -4,7 +4,7 @@
 // What the reports say about a failure, and nodes on the POSIX model.
 #include <csignal>
 
-#include <promtact/powercut/volume.hpp>
+#include <promtact/block/volume.hpp>
 
 #include "command_fixture_internal.hpp"
 

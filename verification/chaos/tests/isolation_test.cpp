@@ -9,7 +9,7 @@
 #include <sys/wait.h>
 
 #include <promtact/chaos/network.hpp>
-#include <promtact/chaos/sandbox.hpp>
+#include <promtact/sandbox/sandbox.hpp>
 #include <promtact/sandbox/pid_namespace.hpp>
 
 #include "command_fixture_internal.hpp"

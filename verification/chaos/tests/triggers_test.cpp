@@ -3,7 +3,7 @@
 //
 // Faults that repeat or start on an event, with shell programs as nodes.
 #include <promtact/base/text.hpp>
-#include <promtact/powercut/volume.hpp>
+#include <promtact/block/volume.hpp>
 
 #include "command_fixture_internal.hpp"
 

@@ -7,7 +7,7 @@
 
 #include <ctime>
 
-#include <promtact/base/shared_tracer.hpp>
+#include <promtact/trace/shared_tracer.hpp>
 
 #include "file_call_internal.hpp"
 

@@ -10,7 +10,7 @@
 #include <sys/socket.h>
 #include <sys/uio.h>
 
-#include <promtact/base/ignored_signals.hpp>
+#include <promtact/trace/ignored_signals.hpp>
 
 #include "call_holder_internal.hpp"
 #include "tracers_internal.hpp"

@@ -11,9 +11,9 @@
 #include <set>
 #include <thread>
 
-#include <promtact/base/clock_tracer.hpp>
-#include <promtact/chaos/sandbox.hpp>
-#include <promtact/posix/mount.hpp>
+#include <promtact/trace/clock_tracer.hpp>
+#include <promtact/sandbox/sandbox.hpp>
+#include <promtact/crash_model/mount.hpp>
 
 #include "file_call_internal.hpp"
 

@@ -24,7 +24,7 @@
 #include <promtact/base/atomic_file.hpp>
 #include <promtact/base/bytes.hpp>
 #include <promtact/base/numbers.hpp>
-#include <promtact/base/private_files.hpp>
+#include <promtact/base/os/private_files.hpp>
 #include <promtact/chaos/invoker.hpp>
 #include <promtact/sandbox/pid_namespace.hpp>
 

@@ -4,7 +4,7 @@
 
 #include <promtact/base/atomic_file.hpp>
 #include <promtact/base/durations.hpp>
-#include <promtact/base/private_files.hpp>
+#include <promtact/base/os/private_files.hpp>
 #include <promtact/base/text.hpp>
 
 #include "checks_internal.hpp"

@@ -4,7 +4,7 @@
 // What the reports say about roles, and about the faults "dns", "port" and "cpu".
 #pragma once
 
-#include <promtact/base/json_writer.hpp>
+#include <promtact/base/text/json_writer.hpp>
 #include <promtact/chaos/run.hpp>
 
 namespace promtact::chaos {

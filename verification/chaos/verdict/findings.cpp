@@ -7,7 +7,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include <promtact/base/seconds_text.hpp>
+#include <promtact/base/text/seconds_text.hpp>
 
 #include "findings_internal.hpp"
 

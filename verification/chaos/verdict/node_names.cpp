@@ -4,7 +4,7 @@
 
 #include <promtact/base/numbers.hpp>
 #include <promtact/base/text.hpp>
-#include <promtact/chaos/machine.hpp>
+#include <promtact/sandbox/machine.hpp>
 
 #include "deployment/roles_internal.hpp"
 #include "node_names_internal.hpp"

@@ -12,7 +12,7 @@
 
 #include <promtact/base/durations.hpp>
 #include <promtact/base/numbers.hpp>
-#include <promtact/base/seconds_text.hpp>
+#include <promtact/base/text/seconds_text.hpp>
 #include <promtact/scenario/kernel.hpp>
 
 #include "outage_internal.hpp"

@@ -7,7 +7,7 @@
 #include <functional>
 #include <span>
 
-#include <promtact/base/json_writer.hpp>
+#include <promtact/base/text/json_writer.hpp>
 #include <promtact/chaos/run.hpp>
 
 #include "health_internal.hpp"

@@ -9,7 +9,7 @@
 
 #include <fmt/core.h>
 
-#include <promtact/base/seconds_text.hpp>
+#include <promtact/base/text/seconds_text.hpp>
 #include <promtact/consistency/bank.hpp>
 
 #include "read_back_internal.hpp"

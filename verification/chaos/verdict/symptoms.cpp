@@ -8,7 +8,7 @@
 #include <fmt/core.h>
 
 #include <promtact/base/text.hpp>
-#include <promtact/base/user_text.hpp>
+#include <promtact/base/text/user_text.hpp>
 
 #include "faults/event_shapes_internal.hpp"
 #include "symptoms_internal.hpp"

@@ -4,7 +4,7 @@
 // Violations of the properties that a scenario or its clients state themselves.
 #pragma once
 
-#include <promtact/base/json_writer.hpp>
+#include <promtact/base/text/json_writer.hpp>
 #include <promtact/chaos/run.hpp>
 
 namespace promtact::chaos {

@@ -5,7 +5,7 @@
 #include <fstream>
 
 #include <promtact/base/json_reader.hpp>
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/read_file.hpp>
 
 #include "fixture_internal.hpp"
 

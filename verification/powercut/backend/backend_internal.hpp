@@ -6,7 +6,7 @@
 
 #include <memory>
 
-#include <promtact/posix/mount.hpp>
+#include <promtact/crash_model/mount.hpp>
 
 #include "machine/commands_internal.hpp"
 #include "verdict_internal.hpp"

@@ -12,7 +12,7 @@
 #include <promtact/netns/fabric.hpp>
 #include <promtact/sandbox/launch.hpp>
 
-#include "backend/backend_internal.hpp"
+#include "backend_internal.hpp"
 
 namespace promtact::durability {
 namespace {

@@ -6,9 +6,9 @@
 #include <algorithm>
 #include <cstdlib>
 
-#include "backend/backend_internal.hpp"
-#include "backend/refusals_internal.hpp"
-#include "backend/workspace_internal.hpp"
+#include "backend_internal.hpp"
+#include "refusals_internal.hpp"
+#include "workspace_internal.hpp"
 #include "machine/check_merge_internal.hpp"
 
 namespace promtact::durability {

@@ -3,9 +3,9 @@
 #include <fstream>
 
 #include <promtact/base/atomic_file.hpp>
-#include <promtact/posix/candidates.hpp>
+#include <promtact/crash_model/candidates.hpp>
 
-#include "backend/refusals_internal.hpp"
+#include "refusals_internal.hpp"
 
 namespace promtact::durability {
 namespace {

@@ -7,7 +7,7 @@
 
 #include <map>
 
-#include "../../ptrace/traced_directory_internal.hpp"
+#include "crash_model/ptrace/traced_directory_internal.hpp"
 
 namespace promtact::durability {
 

@@ -11,12 +11,12 @@
 
 #include <fmt/format.h>
 
-#include <promtact/base/list_directory.hpp>
-#include <promtact/base/shell_word.hpp>
+#include <promtact/base/os/list_directory.hpp>
+#include <promtact/base/text/shell_word.hpp>
 #include <promtact/sandbox/delivery.hpp>
 
-#include "../../ptrace/real_tree_internal.hpp"
-#include "backend/workspace_internal.hpp"
+#include "crash_model/ptrace/real_tree_internal.hpp"
+#include "workspace_internal.hpp"
 
 namespace promtact::durability {
 namespace {

@@ -7,7 +7,7 @@
 #include <promtact/base/unique_fd.hpp>
 #include <promtact/sandbox/layer.hpp>
 
-#include "../../ptrace/overlay_internal.hpp"
+#include "crash_model/ptrace/overlay_internal.hpp"
 
 namespace promtact::durability {
 

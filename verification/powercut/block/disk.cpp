@@ -15,7 +15,7 @@
 
 #include <fmt/format.h>
 
-#include <promtact/base/kill_point.hpp>
+#include <promtact/base/os/kill_point.hpp>
 
 #include "disk_internal.hpp"
 #include "media_internal.hpp"

@@ -9,9 +9,9 @@
 #include <optional>
 #include <span>
 
-#include <promtact/base/loop_device.hpp>
-#include <promtact/base/process.hpp>
-#include <promtact/powercut/volume.hpp>
+#include <promtact/base/storage/loop_device.hpp>
+#include <promtact/base/os/process.hpp>
+#include <promtact/block/volume.hpp>
 
 #include "server_internal.hpp"
 

@@ -10,7 +10,7 @@
 
 #include <fmt/format.h>
 
-#include <promtact/base/with_commas.hpp>
+#include <promtact/base/text/with_commas.hpp>
 
 #include "file_tree_internal.hpp"
 

@@ -7,7 +7,7 @@
 
 #include <gmock/gmock.h>
 
-#include <promtact/powercut/file_changes.hpp>
+#include <promtact/block/file_changes.hpp>
 
 #include "temporary_directory.hpp"
 

@@ -7,7 +7,7 @@
 #include <filesystem>
 #include <string>
 
-#include <promtact/powercut/volume.hpp>
+#include <promtact/block/volume.hpp>
 
 namespace promtact::powercut {
 

@@ -7,7 +7,7 @@
 #include <map>
 #include <string>
 
-#include <promtact/powercut/file_changes.hpp>
+#include <promtact/block/file_changes.hpp>
 
 namespace promtact::powercut {
 

@@ -13,7 +13,7 @@
 #include <span>
 #include <vector>
 
-#include <promtact/powercut/volume.hpp>
+#include <promtact/block/volume.hpp>
 
 namespace promtact::powercut {
 

@@ -21,8 +21,8 @@
 #include <unistd.h>
 
 #include <promtact/base/choice.hpp>
-#include <promtact/base/kernel_text.hpp>
-#include <promtact/base/procfs.hpp>
+#include <promtact/base/host/kernel_text.hpp>
+#include <promtact/base/host/procfs.hpp>
 
 #include "media_internal.hpp"
 #include "server_internal.hpp"

@@ -7,7 +7,7 @@
 #include <atomic>
 #include <cstdint>
 
-#include <promtact/powercut/volume.hpp>
+#include <promtact/block/volume.hpp>
 
 namespace promtact::powercut {
 

@@ -6,7 +6,7 @@
 #include <string>
 #include <utility>
 
-#include <promtact/powercut/volume.hpp>
+#include <promtact/block/volume.hpp>
 
 #include "disk_internal.hpp"
 

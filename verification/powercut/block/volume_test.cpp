@@ -16,9 +16,9 @@
 
 #include <promtact/base/atomic_file.hpp>
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/read_file.hpp>
 #include <promtact/base/unique_fd.hpp>
-#include <promtact/powercut/volume.hpp>
+#include <promtact/block/volume.hpp>
 
 #include "disk_internal.hpp"
 #include "eventually.hpp"

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <set>
 
-#include "confirm/attempts_internal.hpp"
+#include "attempts_internal.hpp"
 
 namespace promtact::durability {
 namespace {

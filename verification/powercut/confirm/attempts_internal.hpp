@@ -6,8 +6,8 @@
 
 #include <vector>
 
-#include <promtact/durability/plan.hpp>
-#include <promtact/posix/model.hpp>
+#include <promtact/powercut/plan.hpp>
+#include <promtact/crash_model/model.hpp>
 
 namespace promtact::durability {
 

@@ -9,11 +9,11 @@
 #include <vector>
 
 #include <promtact/base/durations.hpp>
-#include <promtact/posix/image.hpp>
-#include <promtact/posix/observe.hpp>
-#include <promtact/powercut/file_changes.hpp>
+#include <promtact/crash_model/image.hpp>
+#include <promtact/crash_model/observe.hpp>
+#include <promtact/block/file_changes.hpp>
 
-#include "confirm/confirm_internal.hpp"
+#include "confirm_internal.hpp"
 #include "machine/commands_internal.hpp"
 
 namespace promtact::durability {

@@ -8,9 +8,9 @@
 #include <functional>
 #include <optional>
 
-#include <promtact/posix/cause.hpp>
+#include <promtact/crash_model/cause.hpp>
 
-#include "confirm/attempts_internal.hpp"
+#include "attempts_internal.hpp"
 #include "trial/subject_internal.hpp"
 
 namespace promtact::durability {

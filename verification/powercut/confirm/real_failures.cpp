@@ -3,10 +3,10 @@
 #include <algorithm>
 
 #include <promtact/base/error_text.hpp>
-#include <promtact/posix/candidates.hpp>
+#include <promtact/crash_model/candidates.hpp>
 
-#include "confirm/confirm_internal.hpp"
-#include "confirm/real_failures_internal.hpp"
+#include "confirm_internal.hpp"
+#include "real_failures_internal.hpp"
 #include "report/saved_case_internal.hpp"
 
 namespace promtact::durability {

@@ -7,7 +7,7 @@
 #include <functional>
 #include <vector>
 
-#include <promtact/posix/cause.hpp>
+#include <promtact/crash_model/cause.hpp>
 
 #include "session_internal.hpp"
 #include "trial/subject_internal.hpp"

@@ -5,10 +5,10 @@
 #include <algorithm>
 #include <utility>
 
-#include <promtact/posix/image.hpp>
-#include <promtact/posix/real_error.hpp>
+#include <promtact/crash_model/image.hpp>
+#include <promtact/crash_model/real_error.hpp>
 
-#include "confirm/confirm_internal.hpp"
+#include "confirm_internal.hpp"
 #include "explore/io_errors_internal.hpp"
 
 namespace promtact::durability {

@@ -4,7 +4,7 @@
 // Shows, before any cut, what the checker's answers are worth.
 #include <algorithm>
 
-#include "cuts/sampler_internal.hpp"
+#include "sampler_internal.hpp"
 
 namespace promtact::durability {
 namespace {

@@ -9,7 +9,7 @@
 
 #include <promtact/base/choice.hpp>
 
-#include "cuts/sampler_internal.hpp"
+#include "sampler_internal.hpp"
 
 namespace promtact::durability {
 namespace {

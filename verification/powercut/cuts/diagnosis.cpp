@@ -10,7 +10,7 @@
 
 #include <promtact/base/error_text.hpp>
 
-#include "cuts/sampler_internal.hpp"
+#include "sampler_internal.hpp"
 
 namespace promtact::durability {
 namespace {

@@ -6,7 +6,7 @@
 
 #include <promtact/base/durations.hpp>
 
-#include "cuts/sampler_internal.hpp"
+#include "sampler_internal.hpp"
 #include "machine/commands_internal.hpp"
 
 namespace promtact::durability {

@@ -14,8 +14,8 @@
 #include <string>
 #include <string_view>
 
-#include <promtact/durability/runner.hpp>
-#include <promtact/powercut/file_changes.hpp>
+#include <promtact/powercut/runner.hpp>
+#include <promtact/block/file_changes.hpp>
 
 #include "session_internal.hpp"
 #include "trial/trial_internal.hpp"

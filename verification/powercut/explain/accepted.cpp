@@ -8,13 +8,13 @@
 #include <fmt/format.h>
 
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/name_part.hpp>
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/name_part.hpp>
+#include <promtact/base/os/read_file.hpp>
 #include <promtact/base/text.hpp>
-#include <promtact/base/user_text.hpp>
-#include <promtact/posix/candidates.hpp>
+#include <promtact/base/text/user_text.hpp>
+#include <promtact/crash_model/candidates.hpp>
 
-#include "explain/accepted_internal.hpp"
+#include "accepted_internal.hpp"
 
 namespace promtact::durability {
 namespace {

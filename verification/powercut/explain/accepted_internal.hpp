@@ -10,7 +10,7 @@
 #include <string_view>
 #include <vector>
 
-#include <promtact/durability/runner.hpp>
+#include <promtact/powercut/runner.hpp>
 
 namespace promtact::durability {
 

@@ -6,12 +6,12 @@
 #include <unistd.h>
 
 #include <promtact/base/atomic_file.hpp>
-#include <promtact/base/private_files.hpp>
-#include <promtact/base/read_file.hpp>
-#include <promtact/posix/candidates.hpp>
+#include <promtact/base/os/private_files.hpp>
+#include <promtact/base/os/read_file.hpp>
+#include <promtact/crash_model/candidates.hpp>
 
-#include "explain/baseline_internal.hpp"
-#include "explain/findings_internal.hpp"
+#include "baseline_internal.hpp"
+#include "findings_internal.hpp"
 
 namespace promtact::durability {
 namespace {

@@ -10,9 +10,9 @@
 #include <utility>
 #include <vector>
 
-#include <promtact/posix/model.hpp>
+#include <promtact/crash_model/model.hpp>
 
-#include "explain/accepted_internal.hpp"
+#include "accepted_internal.hpp"
 
 namespace promtact::durability {
 

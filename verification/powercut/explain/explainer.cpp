@@ -3,14 +3,14 @@
 #include <algorithm>
 #include <utility>
 
-#include <promtact/posix/candidates.hpp>
-#include <promtact/posix/hash.hpp>
+#include <promtact/crash_model/candidates.hpp>
+#include <promtact/crash_model/hash.hpp>
 
 #include "confirm/real_failures_internal.hpp"
-#include "explain/explainer_internal.hpp"
-#include "explain/findings_internal.hpp"
-#include "explain/source_internal.hpp"
-#include "explain/stray_line_internal.hpp"
+#include "explainer_internal.hpp"
+#include "findings_internal.hpp"
+#include "source_internal.hpp"
+#include "stray_line_internal.hpp"
 #include "report/saved_case_internal.hpp"
 
 namespace promtact::durability {

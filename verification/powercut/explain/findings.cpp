@@ -9,10 +9,10 @@
 
 #include <fmt/format.h>
 
-#include <promtact/posix/candidates.hpp>
+#include <promtact/crash_model/candidates.hpp>
 
-#include "explain/findings_internal.hpp"
-#include "explain/source_internal.hpp"
+#include "findings_internal.hpp"
+#include "source_internal.hpp"
 #include "machine/commands_internal.hpp"
 
 namespace promtact::durability {

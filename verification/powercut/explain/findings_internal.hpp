@@ -9,10 +9,10 @@
 #include <string>
 #include <vector>
 
-#include <promtact/base/json_writer.hpp>
-#include <promtact/posix/cause.hpp>
+#include <promtact/base/text/json_writer.hpp>
+#include <promtact/crash_model/cause.hpp>
 
-#include "explain/accepted_internal.hpp"
+#include "accepted_internal.hpp"
 #include "trial/subject_internal.hpp"
 #include "verdict_internal.hpp"
 

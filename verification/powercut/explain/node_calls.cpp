@@ -11,9 +11,9 @@
 #include <fmt/format.h>
 
 #include <promtact/base/atomic_file.hpp>
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/read_file.hpp>
 
-#include "explain/node_calls_internal.hpp"
+#include "node_calls_internal.hpp"
 #include "machine/commands_internal.hpp"
 
 namespace promtact::durability {

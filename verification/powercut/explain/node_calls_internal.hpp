@@ -10,8 +10,8 @@
 #include <vector>
 
 #include <promtact/base/result.hpp>
-#include <promtact/durability/finding.hpp>
-#include <promtact/posix/model.hpp>
+#include <promtact/powercut/finding.hpp>
+#include <promtact/crash_model/model.hpp>
 
 namespace promtact::durability {
 

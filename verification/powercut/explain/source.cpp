@@ -6,10 +6,10 @@
 
 #include <fmt/format.h>
 
-#include <promtact/posix/candidates.hpp>
+#include <promtact/crash_model/candidates.hpp>
 
-#include "explain/node_calls_internal.hpp"
-#include "explain/source_internal.hpp"
+#include "node_calls_internal.hpp"
+#include "source_internal.hpp"
 #include "trial/long_run_internal.hpp"
 
 namespace promtact::durability {

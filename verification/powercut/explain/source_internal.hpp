@@ -7,8 +7,8 @@
 #include <string>
 #include <vector>
 
-#include <promtact/base/json_writer.hpp>
-#include <promtact/posix/cause.hpp>
+#include <promtact/base/text/json_writer.hpp>
+#include <promtact/crash_model/cause.hpp>
 
 #include "trial/subject_internal.hpp"
 

@@ -8,7 +8,7 @@
 
 #include <fmt/format.h>
 
-#include "explain/stray_line_internal.hpp"
+#include "stray_line_internal.hpp"
 
 namespace promtact::durability {
 namespace {

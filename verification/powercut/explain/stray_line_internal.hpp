@@ -4,7 +4,7 @@
 // Tells a log line on the writer's standard output from an acknowledgement that the program broke.
 #pragma once
 
-#include <promtact/posix/cause.hpp>
+#include <promtact/crash_model/cause.hpp>
 
 #include "trial/subject_internal.hpp"
 

@@ -2,7 +2,7 @@
 // Copyright the Promtact authors
 #include <algorithm>
 
-#include "explore/budget_internal.hpp"
+#include "budget_internal.hpp"
 
 namespace promtact::durability {
 namespace {

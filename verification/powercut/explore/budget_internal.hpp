@@ -8,7 +8,7 @@
 #include <map>
 #include <set>
 
-#include "explore/schedule_internal.hpp"
+#include "schedule_internal.hpp"
 #include "verdict_internal.hpp"
 
 namespace promtact::durability {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <map>
 
-#include "explore/check_digest_internal.hpp"
+#include "check_digest_internal.hpp"
 
 namespace promtact::durability {
 namespace {

@@ -4,10 +4,10 @@
 #include <thread>
 #include <utility>
 
-#include <promtact/posix/hash.hpp>
+#include <promtact/crash_model/hash.hpp>
 
-#include "explore/explorer_internal.hpp"
-#include "explore/io_errors_internal.hpp"
+#include "explorer_internal.hpp"
+#include "io_errors_internal.hpp"
 
 namespace promtact::durability {
 namespace {

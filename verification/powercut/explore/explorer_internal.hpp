@@ -9,12 +9,12 @@
 #include <mutex>
 #include <span>
 
-#include <promtact/posix/rare_work.hpp>
+#include <promtact/crash_model/rare_work.hpp>
 
-#include "explore/budget_internal.hpp"
-#include "explore/check_digest_internal.hpp"
-#include "explore/repairs_internal.hpp"
-#include "explore/tasks_internal.hpp"
+#include "budget_internal.hpp"
+#include "check_digest_internal.hpp"
+#include "repairs_internal.hpp"
+#include "tasks_internal.hpp"
 #include "trial/outside_control_internal.hpp"
 
 namespace promtact::durability {

@@ -5,9 +5,9 @@
 #include <set>
 
 #include <promtact/base/assert.hpp>
-#include <promtact/posix/hash.hpp>
+#include <promtact/crash_model/hash.hpp>
 
-#include "explore/tasks_internal.hpp"
+#include "tasks_internal.hpp"
 
 namespace promtact::durability {
 namespace {

@@ -4,10 +4,10 @@
 #include <map>
 #include <utility>
 
-#include <promtact/posix/blocks.hpp>
-#include <promtact/posix/hash.hpp>
+#include <promtact/crash_model/blocks.hpp>
+#include <promtact/crash_model/hash.hpp>
 
-#include "explore/io_errors_internal.hpp"
+#include "io_errors_internal.hpp"
 
 namespace promtact::durability {
 namespace {

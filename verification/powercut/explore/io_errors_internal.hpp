@@ -7,8 +7,8 @@
 #include <set>
 #include <vector>
 
-#include <promtact/posix/model.hpp>
-#include <promtact/posix/mount.hpp>
+#include <promtact/crash_model/model.hpp>
+#include <promtact/crash_model/mount.hpp>
 
 namespace promtact::durability {
 

@@ -8,10 +8,10 @@
 #include <map>
 #include <set>
 
-#include <promtact/posix/blocks.hpp>
-#include <promtact/posix/hash.hpp>
+#include <promtact/crash_model/blocks.hpp>
+#include <promtact/crash_model/hash.hpp>
 
-#include "explore/tasks_internal.hpp"
+#include "tasks_internal.hpp"
 
 namespace promtact::durability {
 namespace {

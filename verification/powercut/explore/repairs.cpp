@@ -2,11 +2,11 @@
 // Copyright the Promtact authors
 #include <algorithm>
 
-#include <promtact/posix/candidates.hpp>
-#include <promtact/posix/hash.hpp>
+#include <promtact/crash_model/candidates.hpp>
+#include <promtact/crash_model/hash.hpp>
 
-#include "explore/io_errors_internal.hpp"
-#include "explore/repairs_internal.hpp"
+#include "io_errors_internal.hpp"
+#include "repairs_internal.hpp"
 
 namespace promtact::durability {
 namespace {

@@ -7,7 +7,7 @@
 #include <optional>
 #include <set>
 
-#include <promtact/posix/cause.hpp>
+#include <promtact/crash_model/cause.hpp>
 
 #include "explain/accepted_internal.hpp"
 #include "trial/subject_internal.hpp"

@@ -7,7 +7,7 @@
 #include <promtact/base/assert.hpp>
 #include <promtact/base/choice.hpp>
 
-#include "explore/schedule_internal.hpp"
+#include "schedule_internal.hpp"
 
 namespace promtact::durability {
 namespace {

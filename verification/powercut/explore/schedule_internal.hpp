@@ -11,10 +11,10 @@
 #include <variant>
 #include <vector>
 
-#include <promtact/durability/finding.hpp>
-#include <promtact/posix/candidates.hpp>
+#include <promtact/powercut/finding.hpp>
+#include <promtact/crash_model/candidates.hpp>
 
-#include "explore/io_errors_internal.hpp"
+#include "io_errors_internal.hpp"
 
 namespace promtact::durability {
 

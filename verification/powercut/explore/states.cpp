@@ -6,9 +6,9 @@
 #include <unordered_map>
 
 #include <promtact/base/choice.hpp>
-#include <promtact/posix/hash.hpp>
+#include <promtact/crash_model/hash.hpp>
 
-#include "explore/tasks_internal.hpp"
+#include "tasks_internal.hpp"
 
 namespace promtact::durability {
 namespace {

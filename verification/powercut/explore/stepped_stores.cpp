@@ -7,9 +7,9 @@
 #include <bit>
 #include <map>
 
-#include <promtact/posix/hash.hpp>
+#include <promtact/crash_model/hash.hpp>
 
-#include "explore/tasks_internal.hpp"
+#include "tasks_internal.hpp"
 
 namespace promtact::durability {
 namespace {

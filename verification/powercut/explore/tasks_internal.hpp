@@ -7,7 +7,7 @@
 #include <optional>
 #include <vector>
 
-#include "explore/schedule_internal.hpp"
+#include "schedule_internal.hpp"
 #include "trial/long_run_internal.hpp"
 
 namespace promtact::durability {

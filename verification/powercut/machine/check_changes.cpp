@@ -2,9 +2,9 @@
 // Copyright the Promtact authors
 #include <utility>
 
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/read_file.hpp>
 
-#include "machine/check_changes_internal.hpp"
+#include "check_changes_internal.hpp"
 
 namespace promtact::durability {
 namespace {

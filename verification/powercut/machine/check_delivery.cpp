@@ -5,7 +5,7 @@
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/text.hpp>
 
-#include "machine/check_merge_internal.hpp"
+#include "check_merge_internal.hpp"
 
 namespace promtact::durability {
 namespace {

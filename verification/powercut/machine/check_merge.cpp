@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include "machine/check_merge_internal.hpp"
+#include "check_merge_internal.hpp"
 
 namespace promtact::durability {
 namespace {

@@ -5,8 +5,8 @@
 // another, without those that would then have read something else.
 #pragma once
 
-#include "machine/check_changes_internal.hpp"
-#include "machine/file_uses_internal.hpp"
+#include "check_changes_internal.hpp"
+#include "file_uses_internal.hpp"
 
 namespace promtact::durability {
 

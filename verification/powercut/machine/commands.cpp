@@ -15,7 +15,7 @@
 #include <promtact/base/bytes.hpp>
 #include <promtact/base/text.hpp>
 
-#include "machine/commands_internal.hpp"
+#include "commands_internal.hpp"
 
 namespace promtact::durability {
 namespace {

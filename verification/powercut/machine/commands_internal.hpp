@@ -11,13 +11,13 @@
 #include <string>
 #include <string_view>
 
-#include <promtact/base/process.hpp>
-#include <promtact/chaos/machine.hpp>
-#include <promtact/durability/plan.hpp>
+#include <promtact/base/os/process.hpp>
+#include <promtact/sandbox/machine.hpp>
+#include <promtact/powercut/plan.hpp>
 #include <promtact/sandbox/root.hpp>
 
-#include "machine/image_internal.hpp"
-#include "machine/outside_internal.hpp"
+#include "image_internal.hpp"
+#include "outside_internal.hpp"
 
 namespace promtact::durability {
 

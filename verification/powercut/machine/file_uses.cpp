@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <chrono>
 
-#include "machine/file_uses_internal.hpp"
+#include "file_uses_internal.hpp"
 #include "trial/trial_internal.hpp"
 
 namespace promtact::durability {

@@ -7,8 +7,8 @@
 
 #include <set>
 
-#include <promtact/durability/runner.hpp>
-#include <promtact/posix/image.hpp>
+#include <promtact/powercut/runner.hpp>
+#include <promtact/crash_model/image.hpp>
 #include <promtact/sandbox/layer.hpp>
 
 namespace promtact::durability {

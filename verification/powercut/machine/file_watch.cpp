@@ -5,7 +5,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "machine/file_watch_internal.hpp"
+#include "file_watch_internal.hpp"
 
 namespace promtact::durability {
 

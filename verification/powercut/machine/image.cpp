@@ -7,7 +7,7 @@
 
 #include <promtact/sandbox/rootless.hpp>
 
-#include "machine/image_internal.hpp"
+#include "image_internal.hpp"
 
 namespace promtact::durability {
 namespace {

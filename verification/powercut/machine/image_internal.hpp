@@ -5,7 +5,7 @@
 // "data", which is {data}, and "volumes".
 #pragma once
 
-#include <promtact/durability/plan.hpp>
+#include <promtact/powercut/plan.hpp>
 #include <promtact/sandbox/volumes.hpp>
 
 namespace promtact::durability {

@@ -8,10 +8,10 @@
 #include <unistd.h>
 
 #include <promtact/base/atomic_file.hpp>
-#include <promtact/base/list_directory.hpp>
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/list_directory.hpp>
+#include <promtact/base/os/read_file.hpp>
 
-#include "machine/outside_internal.hpp"
+#include "outside_internal.hpp"
 
 namespace promtact::durability {
 namespace {

@@ -8,12 +8,12 @@
 #include <atomic>
 #include <mutex>
 
-#include <promtact/durability/runner.hpp>
+#include <promtact/powercut/runner.hpp>
 #include <promtact/sandbox/overlay.hpp>
 
-#include "machine/check_changes_internal.hpp"
-#include "machine/file_uses_internal.hpp"
-#include "machine/file_watch_internal.hpp"
+#include "check_changes_internal.hpp"
+#include "file_uses_internal.hpp"
+#include "file_watch_internal.hpp"
 
 namespace promtact::durability {
 

@@ -6,15 +6,15 @@
 #include <fnmatch.h>
 #include <sys/stat.h>
 
-#include <promtact/base/list_directory.hpp>
-#include <promtact/base/path_prefix.hpp>
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/list_directory.hpp>
+#include <promtact/base/os/path_prefix.hpp>
+#include <promtact/base/os/read_file.hpp>
 #include <promtact/sandbox/host_file.hpp>
 #include <promtact/sandbox/root.hpp>
 
-#include "machine/check_merge_internal.hpp"
-#include "machine/outside_internal.hpp"
-#include "machine/untested_files_internal.hpp"
+#include "check_merge_internal.hpp"
+#include "outside_internal.hpp"
+#include "untested_files_internal.hpp"
 
 namespace promtact::durability {
 namespace {

@@ -4,7 +4,7 @@
 // The files that a program wrote outside {data}.
 #pragma once
 
-#include <promtact/durability/runner.hpp>
+#include <promtact/powercut/runner.hpp>
 #include <promtact/sandbox/layer.hpp>
 
 namespace promtact::durability {

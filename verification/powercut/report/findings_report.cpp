@@ -6,8 +6,8 @@
 #include <fmt/format.h>
 
 #include <promtact/base/counted.hpp>
-#include <promtact/base/markup.hpp>
-#include <promtact/base/shell_word.hpp>
+#include <promtact/base/text/markup.hpp>
+#include <promtact/base/text/shell_word.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/sandbox/rootless.hpp>
 

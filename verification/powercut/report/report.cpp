@@ -6,10 +6,10 @@
 
 #include <fmt/format.h>
 
-#include <promtact/base/json_writer.hpp>
-#include <promtact/base/shell_word.hpp>
+#include <promtact/base/text/json_writer.hpp>
+#include <promtact/base/text/shell_word.hpp>
 #include <promtact/base/text.hpp>
-#include <promtact/durability/runner.hpp>
+#include <promtact/powercut/runner.hpp>
 
 #include "explain/findings_internal.hpp"
 #include "machine/commands_internal.hpp"

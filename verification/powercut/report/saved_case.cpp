@@ -10,12 +10,12 @@
 #include <promtact/base/atomic_file.hpp>
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/json_reader.hpp>
-#include <promtact/base/list_directory.hpp>
-#include <promtact/base/private_files.hpp>
-#include <promtact/base/read_file.hpp>
-#include <promtact/base/saved_failure.hpp>
+#include <promtact/base/os/list_directory.hpp>
+#include <promtact/base/os/private_files.hpp>
+#include <promtact/base/os/read_file.hpp>
+#include <promtact/base/os/saved_failure.hpp>
 
-#include "report/saved_case_internal.hpp"
+#include "saved_case_internal.hpp"
 
 namespace promtact::durability {
 namespace {

@@ -10,7 +10,7 @@
 #include <filesystem>
 #include <string>
 
-#include <promtact/durability/runner.hpp>
+#include <promtact/powercut/runner.hpp>
 
 #include "session_internal.hpp"
 #include "trial/subject_internal.hpp"

@@ -5,10 +5,10 @@
 
 #include <fmt/format.h>
 
-#include <promtact/chaos/sandbox.hpp>
+#include <promtact/sandbox/sandbox.hpp>
 
 #include "machine/commands_internal.hpp"
-#include "trial/trial_internal.hpp"
+#include "trial_internal.hpp"
 
 namespace promtact::durability {
 namespace {

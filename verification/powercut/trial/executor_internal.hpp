@@ -12,10 +12,10 @@
 #include <string>
 #include <string_view>
 
-#include <promtact/chaos/machine.hpp>
-#include <promtact/durability/runner.hpp>
+#include <promtact/sandbox/machine.hpp>
+#include <promtact/powercut/runner.hpp>
 #include <promtact/netns/fabric.hpp>
-#include <promtact/posix/mount.hpp>
+#include <promtact/crash_model/mount.hpp>
 
 #include "backend/backend_internal.hpp"
 

@@ -7,17 +7,17 @@
 #include <sys/resource.h>
 #include <sys/stat.h>
 
-#include <promtact/base/cores.hpp>
-#include <promtact/base/shell_word.hpp>
+#include <promtact/base/host/cores.hpp>
+#include <promtact/base/text/shell_word.hpp>
 #include <promtact/base/text.hpp>
-#include <promtact/posix/image.hpp>
+#include <promtact/crash_model/image.hpp>
 
 #include "explore/budget_internal.hpp"
 #include "machine/check_merge_internal.hpp"
 #include "machine/commands_internal.hpp"
 #include "machine/untested_files_internal.hpp"
-#include "trial/first_run_internal.hpp"
-#include "trial/relative_paths_internal.hpp"
+#include "first_run_internal.hpp"
+#include "relative_paths_internal.hpp"
 
 namespace promtact::durability {
 

@@ -8,7 +8,7 @@
 #include <set>
 
 #include "session_internal.hpp"
-#include "trial/subject_internal.hpp"
+#include "subject_internal.hpp"
 
 namespace promtact::durability {
 

@@ -7,9 +7,9 @@
 #include <fmt/format.h>
 
 #include <promtact/base/error_text.hpp>
-#include <promtact/posix/rare_work.hpp>
+#include <promtact/crash_model/rare_work.hpp>
 
-#include "trial/long_run_internal.hpp"
+#include "long_run_internal.hpp"
 
 namespace promtact::durability {
 namespace {

@@ -6,7 +6,7 @@
 
 #include <optional>
 
-#include "trial/first_run_internal.hpp"
+#include "first_run_internal.hpp"
 
 namespace promtact::durability {
 

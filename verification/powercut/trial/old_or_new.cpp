@@ -15,9 +15,9 @@
 #include <fmt/format.h>
 
 #include <promtact/base/text.hpp>
-#include <promtact/posix/candidates.hpp>
+#include <promtact/crash_model/candidates.hpp>
 
-#include "trial/subject_internal.hpp"
+#include "subject_internal.hpp"
 
 namespace promtact::durability {
 namespace {

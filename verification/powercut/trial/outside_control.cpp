@@ -2,11 +2,11 @@
 // Copyright the Promtact authors
 #include <utility>
 
-#include <promtact/posix/candidates.hpp>
+#include <promtact/crash_model/candidates.hpp>
 
 #include "machine/check_merge_internal.hpp"
 #include "machine/untested_files_internal.hpp"
-#include "trial/outside_control_internal.hpp"
+#include "outside_control_internal.hpp"
 
 namespace promtact::durability {
 namespace {

@@ -10,7 +10,7 @@
 #include <mutex>
 #include <optional>
 
-#include "trial/subject_internal.hpp"
+#include "subject_internal.hpp"
 #include "verdict_internal.hpp"
 
 namespace promtact::durability {

@@ -4,9 +4,9 @@
 #include <array>
 #include <set>
 
-#include <promtact/base/shell_word.hpp>
+#include <promtact/base/text/shell_word.hpp>
 
-#include "trial/relative_paths_internal.hpp"
+#include "relative_paths_internal.hpp"
 
 namespace promtact::durability {
 namespace {

@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include <promtact/posix/tree.hpp>
+#include <promtact/crash_model/tree.hpp>
 
 #include "machine/commands_internal.hpp"
 

@@ -11,7 +11,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#include "trial/rig_internal.hpp"
+#include "rig_internal.hpp"
 
 namespace promtact::durability {
 namespace {

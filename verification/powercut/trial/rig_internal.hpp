@@ -11,9 +11,9 @@
 #include <optional>
 #include <string>
 
-#include <promtact/chaos/machine.hpp>
-#include <promtact/chaos/sandbox.hpp>
-#include <promtact/durability/runner.hpp>
+#include <promtact/sandbox/machine.hpp>
+#include <promtact/sandbox/sandbox.hpp>
+#include <promtact/powercut/runner.hpp>
 #include <promtact/netns/fabric.hpp>
 
 #include "machine/commands_internal.hpp"

@@ -9,10 +9,10 @@
 #include <sys/stat.h>
 
 #include <promtact/base/assert.hpp>
-#include <promtact/posix/candidates.hpp>
-#include <promtact/posix/cause.hpp>
+#include <promtact/crash_model/candidates.hpp>
+#include <promtact/crash_model/cause.hpp>
 
-#include "trial/subject_internal.hpp"
+#include "subject_internal.hpp"
 
 namespace promtact::durability {
 

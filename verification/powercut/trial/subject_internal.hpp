@@ -12,9 +12,9 @@
 #include <string_view>
 #include <vector>
 
-#include <promtact/posix/model.hpp>
+#include <promtact/crash_model/model.hpp>
 
-#include "trial/trial_internal.hpp"
+#include "trial_internal.hpp"
 
 namespace promtact::durability {
 

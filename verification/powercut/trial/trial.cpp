@@ -4,9 +4,9 @@
 
 #include <promtact/base/atomic_file.hpp>
 #include <promtact/base/durations.hpp>
-#include <promtact/posix/image.hpp>
+#include <promtact/crash_model/image.hpp>
 
-#include "trial/trial_internal.hpp"
+#include "trial_internal.hpp"
 
 namespace promtact::durability {
 

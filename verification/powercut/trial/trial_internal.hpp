@@ -8,8 +8,8 @@
 #include <string>
 #include <utility>
 
-#include "trial/executor_internal.hpp"
-#include "trial/rig_internal.hpp"
+#include "executor_internal.hpp"
+#include "rig_internal.hpp"
 
 namespace promtact::durability {
 

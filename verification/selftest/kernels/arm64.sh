@@ -5,7 +5,7 @@
 # Compares the portable file for arm64, under qemu-aarch64, with PROMTACT. Each must read the other's WAL, and every
 # example scenario, or each one given, must have the same report and exit code. Needs no root.
 #
-#   verification/kernels/arm64.sh PROMTACT ARM64_FILE [SCENARIO...]
+#   verification/selftest/kernels/arm64.sh PROMTACT ARM64_FILE [SCENARIO...]
 #
 # Exits 0 if they agree, and 1 if not. The last reports stay in build/arm64/compared.
 set -euo pipefail

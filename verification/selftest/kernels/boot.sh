@@ -4,7 +4,7 @@
 #
 # Runs a bash script as root in an emulated Debian guest, and exits with the script's code.
 #
-#   verification/kernels/boot.sh {amd64,arm64}-{5.10,6.1,6.12} PORTABLE_FILE SCRIPT [DIRECTORY]
+#   verification/selftest/kernels/boot.sh {amd64,arm64}-{5.10,6.1,6.12} PORTABLE_FILE SCRIPT [DIRECTORY]
 #
 # The guest has systemd, cgroup v2, AppArmor, the account `user` with sudo, and no network device.
 # The file is its `promtact`. /dev/vdd and an NVMe disk with 2 paths are empty. DIRECTORY appears

@@ -35,7 +35,7 @@ def prepare_share(share: Path, native: Path, cells: list[str]) -> None:
                     '"$0" wal export log >host-log.jsonl; tar -cSf host-log.tar log; rm -r log',
                     native], cwd=share, check=True, stdout=subprocess.DEVNULL)
     if any(name.startswith("podman_") for name in cells):
-        package = ROOT / "tools/portable/package.py"
+        package = ROOT / "tools/release/portable/package.py"
         subprocess.run([sys.executable, package, native, share / "image"],
                        check=True, stdout=subprocess.DEVNULL)
     (share / "job").write_text(

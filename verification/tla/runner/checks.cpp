@@ -6,12 +6,12 @@
 
 #include <fmt/format.h>
 
-#include <promtact/base/list_directory.hpp>
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/list_directory.hpp>
+#include <promtact/base/os/read_file.hpp>
 #include <promtact/base/sha256.hpp>
 #include <promtact/base/text.hpp>
-#include <promtact/base/user_text.hpp>
-#include <promtact/model/checks.hpp>
+#include <promtact/base/text/user_text.hpp>
+#include <promtact/tla/checks.hpp>
 
 namespace promtact::model {
 namespace {

@@ -12,9 +12,9 @@
 #include <gtest/gtest.h>
 
 #include <promtact/base/json_reader.hpp>
-#include <promtact/base/read_file.hpp>
-#include <promtact/model/report.hpp>
-#include <promtact/model/traces.hpp>
+#include <promtact/base/os/read_file.hpp>
+#include <promtact/tla/report.hpp>
+#include <promtact/tla/traces.hpp>
 
 #include "test_paths.hpp"
 
@@ -26,7 +26,7 @@ using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 
 std::string recorded_path(const std::string& name) {
-    return test_source_path("verification/model/corpus/tlc_output_fuzz/" + name + ".txt");
+    return test_source_path("verification/tla/runner/corpus/tlc_output_fuzz/" + name + ".txt");
 }
 std::string recorded(const std::string& name) {
     return read_text_file(recorded_path(name), Bytes{1U << 20}).value();

@@ -4,8 +4,8 @@
 
 #include <fmt/format.h>
 
-#include <promtact/base/json_writer.hpp>
-#include <promtact/model/report.hpp>
+#include <promtact/base/text/json_writer.hpp>
+#include <promtact/tla/report.hpp>
 
 namespace promtact::model {
 namespace {

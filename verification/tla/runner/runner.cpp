@@ -10,14 +10,14 @@
 
 #include <promtact/base/atomic_file.hpp>
 #include <promtact/base/durations.hpp>
-#include <promtact/base/env.hpp>
-#include <promtact/base/list_directory.hpp>
-#include <promtact/base/process.hpp>
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/env.hpp>
+#include <promtact/base/os/list_directory.hpp>
+#include <promtact/base/os/process.hpp>
+#include <promtact/base/os/read_file.hpp>
 #include <promtact/base/sha256.hpp>
 #include <promtact/base/text.hpp>
-#include <promtact/model/runner.hpp>
-#include <promtact/model/traces.hpp>
+#include <promtact/tla/runner.hpp>
+#include <promtact/tla/traces.hpp>
 
 namespace promtact::model {
 namespace {

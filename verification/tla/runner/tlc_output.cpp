@@ -4,7 +4,7 @@
 #include <charconv>
 
 #include <promtact/base/text.hpp>
-#include <promtact/model/tlc_output.hpp>
+#include <promtact/tla/tlc_output.hpp>
 
 namespace promtact::model {
 namespace {

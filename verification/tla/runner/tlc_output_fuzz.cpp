@@ -6,7 +6,7 @@
 #include <string>
 
 #include <promtact/base/assert.hpp>
-#include <promtact/model/tlc_output.hpp>
+#include <promtact/tla/tlc_output.hpp>
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size);
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {

@@ -10,7 +10,7 @@
 
 #include <promtact/base/choice.hpp>
 #include <promtact/engine/engine.hpp>
-#include <promtact/model/traces.hpp>
+#include <promtact/tla/traces.hpp>
 #include <promtact/raft/memory_store.hpp>
 
 #include "recorder.hpp"

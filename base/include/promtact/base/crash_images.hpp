@@ -9,7 +9,7 @@
 #include <cstdint>
 
 #include <promtact/base/choice.hpp>
-#include <promtact/base/disk_model.hpp>
+#include <promtact/base/storage/disk_model.hpp>
 
 namespace promtact::disk {
 

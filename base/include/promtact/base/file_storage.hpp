@@ -13,7 +13,7 @@
 
 #include <promtact/base/result.hpp>
 #include <promtact/base/storage.hpp>
-#include <promtact/base/storage_directory.hpp>
+#include <promtact/base/storage/storage_directory.hpp>
 #include <promtact/base/unique_fd.hpp>
 
 namespace promtact {

@@ -10,7 +10,7 @@
 #include <optional>
 #include <set>
 
-#include <promtact/base/mount_table.hpp>
+#include <promtact/base/host/mount_table.hpp>
 #include <promtact/base/result.hpp>
 #include <promtact/ebpf/sync_shared.h>
 

@@ -13,7 +13,7 @@
 
 #include <promtact/base/trace_hash.hpp>
 #include <promtact/engine/concepts.hpp>
-#include <promtact/engine/explore_verdict.hpp>
+#include <promtact/engine/search/explore_verdict.hpp>
 
 namespace promtact::engine {
 

@@ -18,10 +18,10 @@
 #include <utility>
 #include <vector>
 
-#include <promtact/engine/automaton_retracer.hpp>
-#include <promtact/engine/automaton_table.hpp>
-#include <promtact/engine/explore_verdict.hpp>
-#include <promtact/engine/fingerprint_set.hpp>
+#include <promtact/engine/search/automaton_retracer.hpp>
+#include <promtact/engine/search/automaton_table.hpp>
+#include <promtact/engine/search/explore_verdict.hpp>
+#include <promtact/engine/search/fingerprint_set.hpp>
 
 namespace promtact::engine {
 

@@ -15,10 +15,10 @@
 #include <utility>
 #include <vector>
 
-#include <promtact/engine/explore_verdict.hpp>
-#include <promtact/engine/fingerprint_set.hpp>
+#include <promtact/engine/search/explore_verdict.hpp>
+#include <promtact/engine/search/fingerprint_set.hpp>
 #include <promtact/engine/hooks.hpp>
-#include <promtact/engine/search_space.hpp>
+#include <promtact/engine/search/search_space.hpp>
 
 namespace promtact::engine {
 

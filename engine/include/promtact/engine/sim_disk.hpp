@@ -21,7 +21,7 @@
 
 #include <promtact/base/choice.hpp>
 #include <promtact/base/fault.hpp>
-#include <promtact/base/model_storage.hpp>
+#include <promtact/base/storage/model_storage.hpp>
 #include <promtact/engine/disk_control.hpp>
 #include <promtact/engine/duration.hpp>
 

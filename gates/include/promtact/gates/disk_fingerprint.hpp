@@ -7,7 +7,7 @@
 #include <string>
 #include <string_view>
 
-#include <promtact/base/mount_table.hpp>
+#include <promtact/base/host/mount_table.hpp>
 #include <promtact/gates/host_facts.hpp>
 
 namespace promtact::gates {

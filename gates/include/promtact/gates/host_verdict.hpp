@@ -15,7 +15,7 @@
 #include <string_view>
 #include <vector>
 
-#include <promtact/base/json_writer.hpp>
+#include <promtact/base/text/json_writer.hpp>
 #include <promtact/base/result.hpp>
 #include <promtact/gates/check.hpp>
 #include <promtact/gates/diagnosis.hpp>

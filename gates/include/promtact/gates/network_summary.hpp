@@ -12,7 +12,7 @@
 #include <vector>
 
 #include <promtact/base/histogram.hpp>
-#include <promtact/base/json_writer.hpp>
+#include <promtact/base/text/json_writer.hpp>
 #include <promtact/gates/runner.hpp>
 
 namespace promtact::gates {

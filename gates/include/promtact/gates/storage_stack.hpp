@@ -8,7 +8,7 @@
 #include <optional>
 #include <string>
 
-#include <promtact/base/block_device.hpp>
+#include <promtact/base/host/block_device.hpp>
 
 namespace promtact::gates {
 

@@ -8,7 +8,7 @@
 #include <filesystem>
 #include <optional>
 
-#include <promtact/base/scratch_file.hpp>
+#include <promtact/base/storage/scratch_file.hpp>
 #include <promtact/gates/temp_directory.hpp>
 
 namespace promtact::gates {

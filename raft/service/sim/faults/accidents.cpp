@@ -11,7 +11,7 @@
 #include <promtact/wal/snapshot_store.hpp>
 
 #include "sim/admin.hpp"
-#include "sim/durability.hpp"
+#include "sim/oracles/durability.hpp"
 
 namespace promtact::service_sim {
 namespace {

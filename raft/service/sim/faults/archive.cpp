@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include "sim/archive.hpp"
+#include "archive.hpp"
 
 #include <algorithm>
 #include <array>
 #include <utility>
 
-#include <promtact/base/log.hpp>
+#include <promtact/base/os/log.hpp>
 
 #include "disk/witness_file.hpp"
 

@@ -3,7 +3,7 @@
 //
 // Accidents with copies of a data directory: one runs beside the member, or takes the place of the
 // directory under it.
-#include "sim/copies.hpp"
+#include "copies.hpp"
 
 #include <algorithm>
 #include <string>
@@ -11,7 +11,7 @@
 
 #include "disk/loss_record.hpp"
 #include "sim/admin.hpp"
-#include "sim/durability.hpp"
+#include "sim/oracles/durability.hpp"
 
 namespace promtact::service_sim {
 namespace {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include "sim/nemesis.hpp"
+#include "nemesis.hpp"
 
 #include <algorithm>
 #include <array>
@@ -9,8 +9,8 @@
 #include <utility>
 #include <vector>
 
-#include "sim/audit.hpp"
-#include "sim/rewind.hpp"
+#include "sim/oracles/audit.hpp"
+#include "rewind.hpp"
 #include "sim/world.hpp"
 
 namespace promtact::service_sim {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include "sim/rewind.hpp"
+#include "rewind.hpp"
 
 #include <algorithm>
 #include <array>
@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "disk/backup_file.hpp"
-#include "sim/durability.hpp"
+#include "sim/oracles/durability.hpp"
 
 namespace promtact::service_sim {
 namespace {

@@ -9,7 +9,7 @@
 #include <deque>
 #include <string>
 
-#include "sim/archive.hpp"
+#include "archive.hpp"
 
 namespace promtact::service_sim {
 

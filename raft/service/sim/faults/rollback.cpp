@@ -8,8 +8,8 @@
 
 #include "disk/witness_file.hpp"
 #include "sim/admin.hpp"
-#include "sim/copies.hpp"
-#include "sim/durability.hpp"
+#include "copies.hpp"
+#include "sim/oracles/durability.hpp"
 
 namespace promtact::service_sim {
 namespace {

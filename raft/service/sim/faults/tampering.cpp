@@ -13,7 +13,7 @@
 
 #include "disk/witness_file.hpp"
 #include "sim/admin.hpp"
-#include "sim/copies.hpp"
+#include "copies.hpp"
 
 namespace promtact::service_sim {
 namespace {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include "sim/audit.hpp"
+#include "audit.hpp"
 
 #include <algorithm>
 #include <chrono>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include "sim/durability.hpp"
+#include "durability.hpp"
 
 #include <algorithm>
 #include <set>

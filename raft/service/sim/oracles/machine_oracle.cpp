@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include "sim/machine_oracle.hpp"
+#include "machine_oracle.hpp"
 
 #include <algorithm>
 #include <array>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include "sim/probes.hpp"
+#include "probes.hpp"
 
 #include <algorithm>
 #include <initializer_list>

@@ -14,7 +14,7 @@
 #include <utility>
 #include <vector>
 
-#include <promtact/base/log.hpp>
+#include <promtact/base/os/log.hpp>
 #include <promtact/wire/client.hpp>
 
 #include "replica/node.hpp"

@@ -4,7 +4,7 @@
 // A user's shared library that makes a volume, for server_process_test.py.
 #include <cstdio>
 
-#include <promtact/powercut/volume.hpp>
+#include <promtact/block/volume.hpp>
 
 /// Calls `inspect` while the volume is mounted, and returns an exit code.
 extern "C" [[gnu::visibility("default")]] int with_volume(const char* where, void (*inspect)()) {

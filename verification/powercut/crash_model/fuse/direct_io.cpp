@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include "../recorder/threads_internal.hpp"
+#include "recorder/threads_internal.hpp"
 #include "direct_io_internal.hpp"
 
 namespace promtact::posix {

@@ -11,7 +11,7 @@
 #include <optional>
 #include <utility>
 
-#include "../recorder/recorder_internal.hpp"
+#include "recorder/recorder_internal.hpp"
 
 namespace promtact::posix {
 

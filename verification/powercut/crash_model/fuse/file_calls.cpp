@@ -22,10 +22,10 @@
 #include <fmt/format.h>
 
 #include <promtact/base/bytes.hpp>
-#include <promtact/posix/model.hpp>
+#include <promtact/crash_model/model.hpp>
 
-#include "../recorder/ext4_rules_internal.hpp"
-#include "../recorder/threads_internal.hpp"
+#include "recorder/ext4_rules_internal.hpp"
+#include "recorder/threads_internal.hpp"
 #include "file_calls_internal.hpp"
 
 namespace promtact::posix {

@@ -6,7 +6,7 @@
 
 #include <memory>
 
-#include "../recorder/recorder_internal.hpp"
+#include "recorder/recorder_internal.hpp"
 #include "direct_io_internal.hpp"
 #include "store_barrier_internal.hpp"
 

@@ -22,7 +22,7 @@
 
 #include <fmt/format.h>
 
-#include <promtact/base/list_directory.hpp>
+#include <promtact/base/os/list_directory.hpp>
 #include <promtact/base/numbers.hpp>
 
 #include "file_calls_internal.hpp"

@@ -21,17 +21,17 @@
 #include <fmt/format.h>
 #include <linux/audit.h>
 
-#include <promtact/base/ignored_signals.hpp>
-#include <promtact/base/list_directory.hpp>
+#include <promtact/trace/ignored_signals.hpp>
+#include <promtact/base/os/list_directory.hpp>
 #include <promtact/base/numbers.hpp>
-#include <promtact/base/procfs.hpp>
-#include <promtact/base/registers.hpp>
+#include <promtact/base/host/procfs.hpp>
+#include <promtact/trace/registers.hpp>
 #include <promtact/trace/seccomp_filter.hpp>
 #include <promtact/trace/tracee.hpp>
 
-#include "../recorder/held_calls_internal.hpp"
-#include "../recorder/threads_internal.hpp"
-#include "../recorder/watched_calls_internal.hpp"
+#include "recorder/held_calls_internal.hpp"
+#include "recorder/threads_internal.hpp"
+#include "recorder/watched_calls_internal.hpp"
 #include "signal_guard_internal.hpp"
 
 namespace promtact::posix {

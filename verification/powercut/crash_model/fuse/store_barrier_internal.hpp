@@ -18,7 +18,7 @@
 #include <vector>
 
 #include <promtact/base/unique_fd.hpp>
-#include <promtact/posix/tree.hpp>
+#include <promtact/crash_model/tree.hpp>
 
 namespace promtact::posix {
 

@@ -15,7 +15,7 @@
 
 #include <promtact/base/unique_fd.hpp>
 
-#include "../recorder/recorder_internal.hpp"
+#include "recorder/recorder_internal.hpp"
 
 namespace promtact::posix {
 

@@ -19,12 +19,12 @@
 
 #include <fmt/format.h>
 
-#include <promtact/base/read_file.hpp>
-#include <promtact/posix/model.hpp>
+#include <promtact/base/os/read_file.hpp>
+#include <promtact/crash_model/model.hpp>
 #include <promtact/trace/tracee.hpp>
 
-#include "../recorder/held_calls_internal.hpp"
-#include "../recorder/watched_calls_internal.hpp"
+#include "recorder/held_calls_internal.hpp"
+#include "recorder/watched_calls_internal.hpp"
 #include "sync_calls_internal.hpp"
 
 namespace promtact::posix {

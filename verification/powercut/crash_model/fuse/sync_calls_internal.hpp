@@ -16,8 +16,8 @@
 
 #include <promtact/base/unique_fd.hpp>
 
-#include "../recorder/recorder_internal.hpp"
-#include "../recorder/watched_calls_internal.hpp"
+#include "recorder/recorder_internal.hpp"
+#include "recorder/watched_calls_internal.hpp"
 #include "signal_guard_internal.hpp"
 #include "store_barrier_internal.hpp"
 

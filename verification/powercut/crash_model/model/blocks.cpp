@@ -4,8 +4,8 @@
 #include <vector>
 
 #include <promtact/base/assert.hpp>
-#include <promtact/posix/blocks.hpp>
-#include <promtact/posix/model.hpp>
+#include <promtact/crash_model/blocks.hpp>
+#include <promtact/crash_model/model.hpp>
 
 namespace promtact::posix {
 namespace {

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include <promtact/base/assert.hpp>
-#include <promtact/posix/candidates.hpp>
+#include <promtact/crash_model/candidates.hpp>
 
 #include "hazard_states_internal.hpp"
 #include "shapes_internal.hpp"

@@ -9,7 +9,7 @@
 #include <fmt/format.h>
 
 #include <promtact/base/assert.hpp>
-#include <promtact/posix/cause.hpp>
+#include <promtact/crash_model/cause.hpp>
 
 namespace promtact::posix {
 namespace {

@@ -6,7 +6,7 @@
 #include <sys/mman.h>
 
 #include <promtact/base/assert.hpp>
-#include <promtact/posix/content.hpp>
+#include <promtact/crash_model/content.hpp>
 
 namespace promtact::posix {
 namespace {

@@ -10,7 +10,7 @@
 #include <utility>
 
 #include <promtact/base/assert.hpp>
-#include <promtact/posix/model.hpp>
+#include <promtact/crash_model/model.hpp>
 
 namespace promtact::posix {
 namespace {

@@ -9,9 +9,9 @@
 
 #include <promtact/base/assert.hpp>
 #include <promtact/base/choice.hpp>
-#include <promtact/posix/candidates.hpp>
-#include <promtact/posix/cause.hpp>
-#include <promtact/posix/draw.hpp>
+#include <promtact/crash_model/candidates.hpp>
+#include <promtact/crash_model/cause.hpp>
+#include <promtact/crash_model/draw.hpp>
 
 namespace promtact::posix {
 namespace draw {

@@ -4,7 +4,7 @@
 
 #include <gmock/gmock.h>
 
-#include <promtact/posix/draw.hpp>
+#include <promtact/crash_model/draw.hpp>
 
 #include "script_internal.hpp"
 

@@ -4,7 +4,7 @@
 #include <map>
 
 #include <promtact/base/assert.hpp>
-#include <promtact/posix/hash.hpp>
+#include <promtact/crash_model/hash.hpp>
 
 #include "hazard_states_internal.hpp"
 

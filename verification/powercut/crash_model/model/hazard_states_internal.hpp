@@ -4,7 +4,7 @@
 // The parts of crash_of() for the states that a kill or a failed sync leaves.
 #pragma once
 
-#include <promtact/posix/candidates.hpp>
+#include <promtact/crash_model/candidates.hpp>
 
 namespace promtact::posix {
 

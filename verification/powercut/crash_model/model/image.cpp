@@ -12,7 +12,7 @@
 
 #include <promtact/base/bytes.hpp>
 #include <promtact/base/crc32c.hpp>
-#include <promtact/posix/image.hpp>
+#include <promtact/crash_model/image.hpp>
 
 namespace promtact::posix {
 namespace {

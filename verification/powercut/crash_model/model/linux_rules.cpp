@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <set>
 
-#include <promtact/posix/cause.hpp>
+#include <promtact/crash_model/cause.hpp>
 
 namespace promtact::posix {
 namespace {

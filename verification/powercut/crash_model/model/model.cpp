@@ -10,7 +10,7 @@
 #include <sys/stat.h>
 
 #include <promtact/base/assert.hpp>
-#include <promtact/posix/model.hpp>
+#include <promtact/crash_model/model.hpp>
 
 #include "shapes_internal.hpp"
 

@@ -10,7 +10,7 @@
 
 #include <benchmark/benchmark.h>
 
-#include <promtact/posix/candidates.hpp>
+#include <promtact/crash_model/candidates.hpp>
 
 #include "script_internal.hpp"
 

@@ -9,10 +9,10 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include <promtact/posix/candidates.hpp>
-#include <promtact/posix/cause.hpp>
-#include <promtact/posix/hash.hpp>
-#include <promtact/posix/image.hpp>
+#include <promtact/crash_model/candidates.hpp>
+#include <promtact/crash_model/cause.hpp>
+#include <promtact/crash_model/hash.hpp>
+#include <promtact/crash_model/image.hpp>
 
 #include "script_internal.hpp"
 

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include <promtact/base/assert.hpp>
-#include <promtact/posix/observe.hpp>
+#include <promtact/crash_model/observe.hpp>
 
 namespace promtact::posix {
 namespace {

@@ -7,8 +7,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include <promtact/posix/candidates.hpp>
-#include <promtact/posix/observe.hpp>
+#include <promtact/crash_model/candidates.hpp>
+#include <promtact/crash_model/observe.hpp>
 
 #include "script_internal.hpp"
 

@@ -9,8 +9,8 @@
 #include <unordered_set>
 #include <vector>
 
-#include <promtact/posix/candidates.hpp>
-#include <promtact/posix/hash.hpp>
+#include <promtact/crash_model/candidates.hpp>
+#include <promtact/crash_model/hash.hpp>
 
 namespace promtact::posix {
 namespace {

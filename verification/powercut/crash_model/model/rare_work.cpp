@@ -4,9 +4,9 @@
 #include <unordered_map>
 #include <utility>
 
-#include <promtact/posix/candidates.hpp>
-#include <promtact/posix/mount.hpp>
-#include <promtact/posix/rare_work.hpp>
+#include <promtact/crash_model/candidates.hpp>
+#include <promtact/crash_model/mount.hpp>
+#include <promtact/crash_model/rare_work.hpp>
 
 #include "shapes_internal.hpp"
 

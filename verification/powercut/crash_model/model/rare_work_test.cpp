@@ -2,7 +2,7 @@
 // Copyright the Promtact authors
 #include <gmock/gmock.h>
 
-#include <promtact/posix/rare_work.hpp>
+#include <promtact/crash_model/rare_work.hpp>
 
 #include "script_internal.hpp"
 

@@ -10,8 +10,8 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
-#include <promtact/base/list_directory.hpp>
-#include <promtact/posix/image.hpp>
+#include <promtact/base/os/list_directory.hpp>
+#include <promtact/crash_model/image.hpp>
 
 namespace promtact::posix {
 namespace {

@@ -10,7 +10,7 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
-#include <promtact/posix/image.hpp>
+#include <promtact/crash_model/image.hpp>
 
 namespace promtact::posix {
 namespace {

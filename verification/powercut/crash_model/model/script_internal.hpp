@@ -13,7 +13,7 @@
 
 #include <sys/stat.h>
 
-#include <promtact/posix/model.hpp>
+#include <promtact/crash_model/model.hpp>
 
 namespace promtact::posix {
 

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <cctype>
 
-#include <promtact/base/name_part.hpp>
-#include <promtact/posix/candidates.hpp>
+#include <promtact/base/os/name_part.hpp>
+#include <promtact/crash_model/candidates.hpp>
 
 #include "shapes_internal.hpp"
 

@@ -10,7 +10,7 @@
 #include <string>
 #include <string_view>
 
-#include <promtact/posix/hash.hpp>
+#include <promtact/crash_model/hash.hpp>
 
 namespace promtact::posix {
 

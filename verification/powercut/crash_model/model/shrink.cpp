@@ -7,7 +7,7 @@
 #include <vector>
 
 #include <promtact/base/assert.hpp>
-#include <promtact/posix/cause.hpp>
+#include <promtact/crash_model/cause.hpp>
 
 namespace promtact::posix {
 namespace {

@@ -6,8 +6,8 @@
 
 #include <gtest/gtest.h>
 
-#include <promtact/posix/candidates.hpp>
-#include <promtact/posix/cause.hpp>
+#include <promtact/crash_model/candidates.hpp>
+#include <promtact/crash_model/cause.hpp>
 
 #include "script_internal.hpp"
 

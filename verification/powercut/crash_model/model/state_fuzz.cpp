@@ -7,7 +7,7 @@
 
 #include <promtact/base/bytes.hpp>
 #include <promtact/base/crc32c.hpp>
-#include <promtact/posix/image.hpp>
+#include <promtact/crash_model/image.hpp>
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
     using namespace promtact;

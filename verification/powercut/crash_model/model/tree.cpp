@@ -8,8 +8,8 @@
 #include <promtact/base/assert.hpp>
 #include <promtact/base/bytes.hpp>
 #include <promtact/base/trace_hash.hpp>
-#include <promtact/posix/blocks.hpp>
-#include <promtact/posix/tree.hpp>
+#include <promtact/crash_model/blocks.hpp>
+#include <promtact/crash_model/tree.hpp>
 
 namespace promtact::posix {
 

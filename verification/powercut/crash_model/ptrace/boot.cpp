@@ -9,9 +9,9 @@
 
 #include <fmt/format.h>
 
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/read_file.hpp>
 
-#include "../recorder/ext4_rules_internal.hpp"
+#include "recorder/ext4_rules_internal.hpp"
 #include "boot_internal.hpp"
 #include "real_tree_internal.hpp"
 

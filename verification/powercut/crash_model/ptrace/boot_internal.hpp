@@ -4,7 +4,7 @@
 // What the handlers of calls share during one recording.
 #pragma once
 
-#include "../recorder/recorder_internal.hpp"
+#include "recorder/recorder_internal.hpp"
 #include "places_internal.hpp"
 #include "traced_directory_internal.hpp"
 

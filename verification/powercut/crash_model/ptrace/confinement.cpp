@@ -11,7 +11,7 @@
 #include <linux/landlock.h>
 #include <linux/seccomp.h>
 
-#include <promtact/base/list_directory.hpp>
+#include <promtact/base/os/list_directory.hpp>
 
 #include "confinement_internal.hpp"
 

@@ -16,10 +16,10 @@
 #include <climits>
 #include <fmt/format.h>
 
-#include <promtact/posix/model.hpp>
+#include <promtact/crash_model/model.hpp>
 #include <promtact/trace/tracee.hpp>
 
-#include "../recorder/held_calls_internal.hpp"
+#include "recorder/held_calls_internal.hpp"
 #include "handlers_internal.hpp"
 #include "real_tree_internal.hpp"
 

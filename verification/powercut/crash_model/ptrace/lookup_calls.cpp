@@ -11,7 +11,7 @@
 
 #include <fmt/format.h>
 
-#include <promtact/base/list_directory.hpp>
+#include <promtact/base/os/list_directory.hpp>
 #include <promtact/base/text.hpp>
 
 #include "handlers_internal.hpp"

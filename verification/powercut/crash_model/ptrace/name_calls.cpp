@@ -11,11 +11,11 @@
 
 #include <fmt/format.h>
 
-#include <promtact/base/list_directory.hpp>
+#include <promtact/base/os/list_directory.hpp>
 #include <promtact/base/numbers.hpp>
-#include <promtact/posix/model.hpp>
+#include <promtact/crash_model/model.hpp>
 
-#include "../recorder/ext4_rules_internal.hpp"
+#include "recorder/ext4_rules_internal.hpp"
 #include "handlers_internal.hpp"
 #include "real_tree_internal.hpp"
 

@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include <promtact/base/assert.hpp>
-#include <promtact/posix/model.hpp>
+#include <promtact/crash_model/model.hpp>
 
 #include "overlay_internal.hpp"
 #include "places_internal.hpp"

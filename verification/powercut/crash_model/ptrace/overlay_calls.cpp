@@ -10,9 +10,9 @@
 #include <sys/syscall.h>
 
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/procfs.hpp>
+#include <promtact/base/host/procfs.hpp>
 
-#include "../recorder/threads_internal.hpp"
+#include "recorder/threads_internal.hpp"
 #include "handlers_internal.hpp"
 
 namespace promtact::posix::traced {

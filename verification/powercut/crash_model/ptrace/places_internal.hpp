@@ -10,7 +10,7 @@
 
 #include <sys/stat.h>
 
-#include <promtact/base/path_prefix.hpp>
+#include <promtact/base/os/path_prefix.hpp>
 
 #include "overlay_internal.hpp"
 #include "tracer_internal.hpp"

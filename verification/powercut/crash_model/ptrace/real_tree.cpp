@@ -10,10 +10,10 @@
 
 #include <promtact/base/atomic_file.hpp>
 #include <promtact/base/bytes.hpp>
-#include <promtact/base/list_directory.hpp>
-#include <promtact/posix/model.hpp>
+#include <promtact/base/os/list_directory.hpp>
+#include <promtact/crash_model/model.hpp>
 
-#include "../recorder/ext4_rules_internal.hpp"
+#include "recorder/ext4_rules_internal.hpp"
 #include "places_internal.hpp"
 #include "real_tree_internal.hpp"
 

@@ -9,7 +9,7 @@
 #include <string>
 
 #include <promtact/base/unique_fd.hpp>
-#include <promtact/posix/tree.hpp>
+#include <promtact/crash_model/tree.hpp>
 
 namespace promtact::posix::traced {
 

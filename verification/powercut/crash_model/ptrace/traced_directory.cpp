@@ -8,10 +8,10 @@
 
 #include <fmt/format.h>
 
-#include <promtact/base/registers.hpp>
-#include <promtact/posix/model.hpp>
+#include <promtact/trace/registers.hpp>
+#include <promtact/crash_model/model.hpp>
 
-#include "../recorder/watched_calls_internal.hpp"
+#include "recorder/watched_calls_internal.hpp"
 #include "confinement_internal.hpp"
 #include "handlers_internal.hpp"
 #include "real_tree_internal.hpp"

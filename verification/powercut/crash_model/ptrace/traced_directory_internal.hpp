@@ -7,8 +7,8 @@
 
 #include <memory>
 
-#include <promtact/base/process.hpp>
-#include <promtact/posix/mount.hpp>
+#include <promtact/base/os/process.hpp>
+#include <promtact/crash_model/mount.hpp>
 
 #include "overlay_internal.hpp"
 

@@ -14,12 +14,12 @@
 
 #include <climits>
 
-#include <promtact/base/procfs.hpp>
-#include <promtact/base/registers.hpp>
+#include <promtact/base/host/procfs.hpp>
+#include <promtact/trace/registers.hpp>
 #include <promtact/trace/seccomp_filter.hpp>
 #include <promtact/trace/tracee.hpp>
 
-#include "../recorder/threads_internal.hpp"
+#include "recorder/threads_internal.hpp"
 #include "tracer_internal.hpp"
 
 namespace promtact::posix::traced {

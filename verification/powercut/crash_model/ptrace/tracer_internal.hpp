@@ -14,8 +14,8 @@
 #include <optional>
 #include <set>
 
-#include <promtact/base/ignored_signals.hpp>
-#include <promtact/base/process.hpp>
+#include <promtact/trace/ignored_signals.hpp>
+#include <promtact/base/os/process.hpp>
 
 #include "call_table_internal.hpp"
 

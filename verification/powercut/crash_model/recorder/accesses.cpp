@@ -7,9 +7,9 @@
 #include <cerrno>
 #include <utility>
 
-#include <promtact/base/procfs.hpp>
-#include <promtact/posix/blocks.hpp>
-#include <promtact/posix/model.hpp>
+#include <promtact/base/host/procfs.hpp>
+#include <promtact/crash_model/blocks.hpp>
+#include <promtact/crash_model/model.hpp>
 
 #include "recorder_internal.hpp"
 #include "threads_internal.hpp"

@@ -2,7 +2,7 @@
 // Copyright the Promtact authors
 #include <string_view>
 
-#include <promtact/posix/difference.hpp>
+#include <promtact/crash_model/difference.hpp>
 
 namespace promtact::posix {
 namespace {

@@ -4,8 +4,8 @@
 #include <cerrno>
 
 #include <promtact/base/assert.hpp>
-#include <promtact/posix/blocks.hpp>
-#include <promtact/posix/candidates.hpp>
+#include <promtact/crash_model/blocks.hpp>
+#include <promtact/crash_model/candidates.hpp>
 
 #include "error_injector_internal.hpp"
 #include "threads_internal.hpp"

@@ -8,7 +8,7 @@
 #include <cstdint>
 #include <optional>
 
-#include <promtact/posix/mount.hpp>
+#include <promtact/crash_model/mount.hpp>
 
 namespace promtact::posix {
 

@@ -10,7 +10,7 @@
 
 #include <sys/stat.h>
 
-#include <promtact/posix/tree.hpp>
+#include <promtact/crash_model/tree.hpp>
 
 namespace promtact::posix {
 

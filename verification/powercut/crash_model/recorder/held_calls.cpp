@@ -13,9 +13,9 @@
 #include <climits>
 #include <fmt/format.h>
 
-#include <promtact/base/list_directory.hpp>
-#include <promtact/base/pass_descriptor.hpp>
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/list_directory.hpp>
+#include <promtact/base/os/pass_descriptor.hpp>
+#include <promtact/base/os/read_file.hpp>
 #include <promtact/trace/system_calls.hpp>
 #include <promtact/trace/tracee.hpp>
 

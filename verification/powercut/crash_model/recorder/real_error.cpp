@@ -19,8 +19,8 @@
 #include <unistd.h>
 
 #include <promtact/base/assert.hpp>
-#include <promtact/base/procfs.hpp>
-#include <promtact/posix/real_error.hpp>
+#include <promtact/base/host/procfs.hpp>
+#include <promtact/crash_model/real_error.hpp>
 #include <promtact/trace/tracee.hpp>
 
 #include "error_injector_internal.hpp"

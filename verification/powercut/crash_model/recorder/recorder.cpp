@@ -13,10 +13,10 @@
 
 #include <promtact/base/assert.hpp>
 #include <promtact/base/durations.hpp>
-#include <promtact/base/procfs.hpp>
+#include <promtact/base/host/procfs.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/base/unique_fd.hpp>
-#include <promtact/posix/model.hpp>
+#include <promtact/crash_model/model.hpp>
 
 #include "recorder_internal.hpp"
 #include "threads_internal.hpp"

@@ -15,9 +15,9 @@
 #include <unordered_map>
 #include <vector>
 
-#include <promtact/posix/mount.hpp>
+#include <promtact/crash_model/mount.hpp>
 
-#include "../stacks/stack_reader_internal.hpp"
+#include "stacks/stack_reader_internal.hpp"
 #include "error_injector_internal.hpp"
 #include "test_window_internal.hpp"
 

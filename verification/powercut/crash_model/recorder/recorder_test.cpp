@@ -17,11 +17,11 @@
 #include <gtest/gtest.h>
 
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/process.hpp>
-#include <promtact/base/read_file.hpp>
-#include <promtact/posix/image.hpp>
-#include <promtact/posix/mount.hpp>
-#include <promtact/powercut/volume.hpp>
+#include <promtact/base/os/process.hpp>
+#include <promtact/base/os/read_file.hpp>
+#include <promtact/crash_model/image.hpp>
+#include <promtact/crash_model/mount.hpp>
+#include <promtact/block/volume.hpp>
 
 #include "temporary_directory.hpp"
 #include "test_paths.hpp"

@@ -9,7 +9,7 @@
 #include <fmt/format.h>
 
 #include <promtact/base/assert.hpp>
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/read_file.hpp>
 #include <promtact/base/text.hpp>
 
 #include "test_window_internal.hpp"

@@ -10,7 +10,7 @@
 #include <set>
 #include <string>
 
-#include <promtact/posix/mount.hpp>
+#include <promtact/crash_model/mount.hpp>
 
 namespace promtact::posix {
 

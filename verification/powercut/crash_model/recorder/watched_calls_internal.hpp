@@ -10,7 +10,7 @@
 
 #include <linux/seccomp.h>
 
-#include <promtact/posix/mount.hpp>
+#include <promtact/crash_model/mount.hpp>
 #include <promtact/trace/seccomp_filter.hpp>
 
 namespace promtact::posix {

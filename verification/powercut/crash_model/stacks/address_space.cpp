@@ -11,7 +11,7 @@
 
 #include <fmt/format.h>
 
-#include <promtact/base/read_file.hpp>
+#include <promtact/base/os/read_file.hpp>
 #include <promtact/base/unique_fd.hpp>
 #include <promtact/trace/tracee.hpp>
 

@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include <promtact/posix/stack.hpp>
+#include <promtact/crash_model/stack.hpp>
 
 namespace promtact::posix {
 

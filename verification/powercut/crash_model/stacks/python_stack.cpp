@@ -8,10 +8,10 @@
 #include <cstring>
 #include <utility>
 
-#include <promtact/base/procfs.hpp>
-#include <promtact/posix/tree.hpp>
+#include <promtact/base/host/procfs.hpp>
+#include <promtact/crash_model/tree.hpp>
 
-#include "../recorder/threads_internal.hpp"
+#include "recorder/threads_internal.hpp"
 #include "address_space_internal.hpp"
 #include "python_lines_internal.hpp"
 

@@ -8,9 +8,9 @@
 #include <unistd.h>
 
 #include <promtact/base/assert.hpp>
-#include <promtact/posix/hash.hpp>
+#include <promtact/crash_model/hash.hpp>
 
-#include "../recorder/threads_internal.hpp"
+#include "recorder/threads_internal.hpp"
 #include "stack_reader_internal.hpp"
 
 namespace promtact::posix {

@@ -13,7 +13,7 @@
 #include <optional>
 #include <thread>
 
-#include <promtact/posix/tree.hpp>
+#include <promtact/crash_model/tree.hpp>
 
 #include "address_space_internal.hpp"
 

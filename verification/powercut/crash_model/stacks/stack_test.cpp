@@ -6,9 +6,9 @@
 
 #include <gtest/gtest.h>
 
-#include <promtact/base/process.hpp>
-#include <promtact/posix/mount.hpp>
-#include <promtact/powercut/volume.hpp>
+#include <promtact/base/os/process.hpp>
+#include <promtact/crash_model/mount.hpp>
+#include <promtact/block/volume.hpp>
 
 #include "temporary_directory.hpp"
 

@@ -4,7 +4,7 @@
 // The log on the project's disk model: every crash image, no file.
 #pragma once
 
-#include <promtact/base/model_storage.hpp>
+#include <promtact/base/storage/model_storage.hpp>
 
 namespace promtact::wal {
 

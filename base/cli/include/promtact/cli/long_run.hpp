@@ -10,7 +10,7 @@
 #include <string_view>
 #include <vector>
 
-#include <promtact/base/interrupt_guard.hpp>
+#include <promtact/base/os/interrupt_guard.hpp>
 #include <promtact/base/result.hpp>
 
 namespace promtact::harness {

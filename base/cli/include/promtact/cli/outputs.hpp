@@ -12,7 +12,7 @@
 #include <vector>
 
 #include <promtact/base/result.hpp>
-#include <promtact/harness/conclusion.hpp>
+#include <promtact/cli/conclusion.hpp>
 
 namespace promtact::harness {
 

@@ -9,7 +9,7 @@
 #include <string_view>
 #include <vector>
 
-#include <promtact/harness/command.hpp>
+#include <promtact/cli/command.hpp>
 
 namespace promtact::harness {
 

@@ -8,7 +8,7 @@
 #include <optional>
 #include <string_view>
 
-#include <promtact/base/mount_table.hpp>
+#include <promtact/base/host/mount_table.hpp>
 #include <promtact/base/result.hpp>
 
 namespace promtact {

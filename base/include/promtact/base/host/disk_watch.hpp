@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include <promtact/base/block_device.hpp>
+#include <promtact/base/host/block_device.hpp>
 #include <promtact/base/result.hpp>
 
 namespace promtact {

@@ -7,7 +7,7 @@
 #include <cstdint>
 #include <optional>
 
-#include <promtact/base/mount_table.hpp>
+#include <promtact/base/host/mount_table.hpp>
 
 namespace promtact {
 

@@ -11,7 +11,7 @@
 #include <string_view>
 #include <vector>
 
-#include <promtact/base/mount_table.hpp>
+#include <promtact/base/host/mount_table.hpp>
 #include <promtact/base/result.hpp>
 
 namespace promtact {

@@ -9,7 +9,7 @@
 #include <filesystem>
 #include <span>
 
-#include <promtact/base/private_files.hpp>
+#include <promtact/base/os/private_files.hpp>
 
 namespace promtact {
 

@@ -8,7 +8,7 @@
 #include <cstdint>
 #include <string>
 
-#include <promtact/base/block_device.hpp>
+#include <promtact/base/host/block_device.hpp>
 #include <promtact/base/result.hpp>
 #include <promtact/base/unique_fd.hpp>
 

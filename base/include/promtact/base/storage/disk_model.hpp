@@ -18,7 +18,7 @@
 #include <vector>
 
 #include <promtact/base/assert.hpp>
-#include <promtact/base/disk_image.hpp>
+#include <promtact/base/storage/disk_image.hpp>
 
 namespace promtact::disk {
 

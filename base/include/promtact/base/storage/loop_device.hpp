@@ -9,7 +9,7 @@
 #include <filesystem>
 #include <string>
 
-#include <promtact/base/block_device.hpp>
+#include <promtact/base/host/block_device.hpp>
 #include <promtact/base/result.hpp>
 #include <promtact/base/unique_fd.hpp>
 

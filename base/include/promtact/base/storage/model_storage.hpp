@@ -14,7 +14,7 @@
 #include <vector>
 
 #include <promtact/base/choice.hpp>
-#include <promtact/base/disk_model.hpp>
+#include <promtact/base/storage/disk_model.hpp>
 #include <promtact/base/storage.hpp>
 
 namespace promtact::disk {

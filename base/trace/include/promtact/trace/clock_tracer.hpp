@@ -13,7 +13,7 @@
 #include <cstdint>
 #include <optional>
 
-#include <promtact/base/process.hpp>
+#include <promtact/base/os/process.hpp>
 #include <promtact/trace/seccomp_filter.hpp>
 
 namespace promtact::process {

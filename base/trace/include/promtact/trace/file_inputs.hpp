@@ -11,7 +11,7 @@
 #include <map>
 #include <string>
 
-#include <promtact/base/clock_tracer.hpp>
+#include <promtact/trace/clock_tracer.hpp>
 #include <promtact/base/trace_hash.hpp>
 
 namespace promtact::process {

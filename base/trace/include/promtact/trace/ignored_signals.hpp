@@ -10,7 +10,7 @@
 #include <map>
 #include <memory>
 
-#include <promtact/base/shared_tracer.hpp>
+#include <promtact/trace/shared_tracer.hpp>
 
 namespace promtact::process {
 

@@ -4,7 +4,7 @@
 // A thread has only one tracer, so whatever else traces a program shares the loop of the clock's.
 #pragma once
 
-#include <promtact/base/clock_tracer.hpp>
+#include <promtact/trace/clock_tracer.hpp>
 
 namespace promtact::process {
 

@@ -14,7 +14,7 @@
 #include <utility>
 #include <vector>
 
-#include <promtact/engine/automaton_table.hpp>
+#include <promtact/engine/search/automaton_table.hpp>
 
 namespace promtact::engine {
 

@@ -16,8 +16,8 @@
 #include <promtact/base/choice.h>
 #include <promtact/engine/adapter_errors.hpp>
 #include <promtact/engine/automaton.hpp>
-#include <promtact/engine/explore_types.hpp>
-#include <promtact/engine/id_map.hpp>
+#include <promtact/engine/search/explore_types.hpp>
+#include <promtact/engine/search/id_map.hpp>
 
 namespace promtact::engine {
 

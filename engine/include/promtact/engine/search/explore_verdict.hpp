@@ -8,7 +8,7 @@
 #include <string>
 #include <utility>
 
-#include <promtact/engine/explore_types.hpp>
+#include <promtact/engine/search/explore_types.hpp>
 
 namespace promtact::engine {
 

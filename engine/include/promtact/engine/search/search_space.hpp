@@ -17,7 +17,7 @@
 #include <promtact/base/choice.h>
 #include <promtact/base/trace_hash.hpp>
 #include <promtact/engine/adapter_errors.hpp>
-#include <promtact/engine/explore_types.hpp>
+#include <promtact/engine/search/explore_types.hpp>
 
 namespace promtact::engine {
 

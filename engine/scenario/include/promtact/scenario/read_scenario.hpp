@@ -10,7 +10,7 @@
 #include <string_view>
 
 #include <promtact/base/json_reader.hpp>
-#include <promtact/base/json_writer.hpp>
+#include <promtact/base/text/json_writer.hpp>
 #include <promtact/base/result.hpp>
 #include <promtact/base/scenario.hpp>
 

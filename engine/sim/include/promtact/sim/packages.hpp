@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// The Python and npm packages of engine/sim/packages, which are part of the program.
+// The Python and npm packages of engine/runtimes, which are part of the program.
 #pragma once
 
 #include <span>
@@ -9,7 +9,7 @@
 
 namespace promtact::sim::program {
 
-/// A file, by its path below engine/sim/packages.
+/// A file, by its path below engine/runtimes.
 struct PackageFile {
     std::string_view path{};
     std::string_view text{};

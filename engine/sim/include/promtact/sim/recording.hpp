@@ -11,7 +11,7 @@
 #include <vector>
 
 #include <promtact/base/json_reader.hpp>
-#include <promtact/base/json_writer.hpp>
+#include <promtact/base/text/json_writer.hpp>
 #include <promtact/engine/event.hpp>
 #include <promtact/sim/run.hpp>
 

@@ -17,10 +17,10 @@
 #include <vector>
 
 #include <promtact/base/json_reader.hpp>
-#include <promtact/base/json_writer.hpp>
+#include <promtact/base/text/json_writer.hpp>
 #include <promtact/base/result.hpp>
 #include <promtact/base/scenario.hpp>
-#include <promtact/engine/explore_types.hpp>
+#include <promtact/engine/search/explore_types.hpp>
 
 namespace promtact::sim {
 

@@ -12,7 +12,7 @@
 #include <string>
 #include <vector>
 
-#include <promtact/harness/command.hpp>
+#include <promtact/cli/command.hpp>
 #include <promtact/sim/protocol.hpp>
 
 namespace promtact::sim {

@@ -11,7 +11,7 @@
 #include <span>
 #include <string>
 
-#include <promtact/base/process.hpp>
+#include <promtact/base/os/process.hpp>
 #include <promtact/sandbox/account.hpp>
 
 namespace promtact::chaos {

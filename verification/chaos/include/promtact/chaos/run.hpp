@@ -9,7 +9,7 @@
 
 #include <promtact/chaos/network.hpp>
 #include <promtact/chaos/plan.hpp>
-#include <promtact/chaos/verdict.hpp>
+#include <promtact/sandbox/verdict.hpp>
 #include <promtact/history/report.hpp>
 #include <promtact/history/workload.hpp>
 

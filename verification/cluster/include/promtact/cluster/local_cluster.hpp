@@ -13,7 +13,7 @@
 #include <string>
 #include <vector>
 
-#include <promtact/base/process.hpp>
+#include <promtact/base/os/process.hpp>
 #include <promtact/client/client.hpp>
 #include <promtact/http/client.hpp>
 

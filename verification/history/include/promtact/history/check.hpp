@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include <promtact/base/json_writer.hpp>
+#include <promtact/base/text/json_writer.hpp>
 #include <promtact/history/history.hpp>
 #include <promtact/lin/check.hpp>
 

@@ -14,7 +14,7 @@
 #include <string_view>
 #include <vector>
 
-#include <promtact/base/json_writer.hpp>
+#include <promtact/base/text/json_writer.hpp>
 #include <promtact/base/result.hpp>
 #include <promtact/consistency/list_append.hpp>
 #include <promtact/consistency/report.hpp>

@@ -12,7 +12,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "../binary_internal.hpp"
+#include "stacks/binary_internal.hpp"
 #include "elf_file_internal.hpp"
 
 namespace promtact::posix {

@@ -13,7 +13,7 @@
 
 #include <promtact/base/text.hpp>
 
-#include "../binary_internal.hpp"
+#include "stacks/binary_internal.hpp"
 #include "elf_file_internal.hpp"
 
 namespace promtact::posix {

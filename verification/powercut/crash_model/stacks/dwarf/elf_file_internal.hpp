@@ -15,7 +15,7 @@
 #include <elfutils/libdwelf.h>
 
 #include <promtact/base/unique_fd.hpp>
-#include <promtact/posix/stack.hpp>
+#include <promtact/crash_model/stack.hpp>
 
 namespace promtact::posix {
 

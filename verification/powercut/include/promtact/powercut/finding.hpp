@@ -13,7 +13,7 @@
 #include <string_view>
 #include <vector>
 
-#include <promtact/powercut/volume.hpp>
+#include <promtact/block/volume.hpp>
 
 namespace promtact::durability {
 

@@ -14,8 +14,8 @@
 #include <vector>
 
 #include <promtact/base/result.hpp>
-#include <promtact/durability/finding.hpp>
-#include <promtact/powercut/volume.hpp>
+#include <promtact/powercut/finding.hpp>
+#include <promtact/block/volume.hpp>
 
 namespace promtact::durability {
 

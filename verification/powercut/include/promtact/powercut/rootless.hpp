@@ -6,7 +6,7 @@
 
 #include <string>
 
-#include <promtact/durability/plan.hpp>
+#include <promtact/powercut/plan.hpp>
 
 namespace promtact::durability {
 

@@ -15,10 +15,10 @@
 #include <utility>
 #include <vector>
 
-#include <promtact/chaos/verdict.hpp>
-#include <promtact/durability/finding.hpp>
-#include <promtact/durability/plan.hpp>
-#include <promtact/powercut/file_changes.hpp>
+#include <promtact/sandbox/verdict.hpp>
+#include <promtact/powercut/finding.hpp>
+#include <promtact/powercut/plan.hpp>
+#include <promtact/block/file_changes.hpp>
 
 namespace promtact::durability {
 

@@ -12,7 +12,7 @@
 #include <functional>
 #include <optional>
 
-#include <promtact/base/process.hpp>
+#include <promtact/base/os/process.hpp>
 
 namespace promtact::sandbox {
 

@@ -12,7 +12,7 @@
 #include <string>
 #include <vector>
 
-#include <promtact/base/path_prefix.hpp>
+#include <promtact/base/os/path_prefix.hpp>
 #include <promtact/base/result.hpp>
 
 namespace promtact::sandbox {

@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include <promtact/base/process.hpp>
+#include <promtact/base/os/process.hpp>
 #include <promtact/netns/fabric.hpp>
 
 namespace promtact::chaos {

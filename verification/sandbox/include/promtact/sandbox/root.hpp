@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include <promtact/chaos/machine.hpp>
+#include <promtact/sandbox/machine.hpp>
 
 namespace promtact::sandbox {
 

@@ -6,7 +6,7 @@
 // processes; it is not a security boundary.
 #pragma once
 
-#include <promtact/base/process.hpp>
+#include <promtact/base/os/process.hpp>
 #include <promtact/netns/namespace.hpp>
 
 namespace promtact::chaos {

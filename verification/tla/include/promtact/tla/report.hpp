@@ -7,7 +7,7 @@
 #include <span>
 #include <string>
 
-#include <promtact/model/runner.hpp>
+#include <promtact/tla/runner.hpp>
 
 namespace promtact::model {
 

@@ -12,8 +12,8 @@
 #include <string_view>
 
 #include <promtact/base/result.hpp>
-#include <promtact/model/checks.hpp>
-#include <promtact/model/tlc_output.hpp>
+#include <promtact/tla/checks.hpp>
+#include <promtact/tla/tlc_output.hpp>
 
 namespace promtact::model {
 

@@ -12,7 +12,7 @@
 #include <string>
 #include <vector>
 
-#include <promtact/base/list_directory.hpp>
+#include <promtact/base/os/list_directory.hpp>
 #include <promtact/base/result.hpp>
 
 namespace promtact::compose {

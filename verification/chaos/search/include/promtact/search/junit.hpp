@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include <promtact/chaos_search/search.hpp>
+#include <promtact/search/search.hpp>
 
 namespace promtact::chaos {
 

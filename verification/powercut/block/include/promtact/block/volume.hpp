@@ -14,7 +14,7 @@
 #include <string_view>
 
 #include <promtact/base/result.hpp>
-#include <promtact/powercut/file_changes.hpp>
+#include <promtact/block/file_changes.hpp>
 
 namespace promtact::powercut {
 

@@ -7,7 +7,7 @@
 
 #include <cstdint>
 
-#include <promtact/posix/tree.hpp>
+#include <promtact/crash_model/tree.hpp>
 
 namespace promtact::posix {
 

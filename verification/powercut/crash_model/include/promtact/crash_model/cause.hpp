@@ -9,7 +9,7 @@
 #include <string>
 #include <string_view>
 
-#include <promtact/posix/model.hpp>
+#include <promtact/crash_model/model.hpp>
 
 namespace promtact::posix {
 

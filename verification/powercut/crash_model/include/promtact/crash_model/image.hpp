@@ -14,7 +14,7 @@
 
 #include <promtact/base/result.hpp>
 #include <promtact/base/unique_fd.hpp>
-#include <promtact/posix/tree.hpp>
+#include <promtact/crash_model/tree.hpp>
 
 namespace promtact::posix {
 

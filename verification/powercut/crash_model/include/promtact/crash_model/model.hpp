@@ -12,7 +12,7 @@
 #include <utility>
 #include <vector>
 
-#include <promtact/posix/tree.hpp>
+#include <promtact/crash_model/tree.hpp>
 
 namespace promtact::posix {
 

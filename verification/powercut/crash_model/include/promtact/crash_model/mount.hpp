@@ -15,8 +15,8 @@
 #include <string_view>
 
 #include <promtact/base/result.hpp>
-#include <promtact/posix/difference.hpp>
-#include <promtact/posix/tree.hpp>
+#include <promtact/crash_model/difference.hpp>
+#include <promtact/crash_model/tree.hpp>
 
 namespace promtact::posix {
 

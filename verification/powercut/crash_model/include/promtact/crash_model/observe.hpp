@@ -4,7 +4,7 @@
 // Which operations of a recording a real file system has lost.
 #pragma once
 
-#include <promtact/posix/cause.hpp>
+#include <promtact/crash_model/cause.hpp>
 
 namespace promtact::posix {
 

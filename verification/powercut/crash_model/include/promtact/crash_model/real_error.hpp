@@ -12,7 +12,7 @@
 #include <memory>
 
 #include <promtact/base/result.hpp>
-#include <promtact/posix/model.hpp>
+#include <promtact/crash_model/model.hpp>
 
 namespace promtact::posix {
 

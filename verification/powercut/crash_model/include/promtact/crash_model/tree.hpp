@@ -14,8 +14,8 @@
 #include <string_view>
 #include <vector>
 
-#include <promtact/posix/content.hpp>
-#include <promtact/posix/stack.hpp>
+#include <promtact/crash_model/content.hpp>
+#include <promtact/crash_model/stack.hpp>
 
 namespace promtact::posix {
 
