@@ -20,7 +20,7 @@ endfunction()
 
 # promtact_gate(<id> [HOST] [KIND unit|kernel|slow] [SLOW regex of slow cases] [SOURCES more files of the body...]
 #               [GROUP name] [DEPENDS exactly what it qualifies...])
-# Adds the body to promtact::gate_catalog and its test as gate_<id>_<kind>_tests (kind kernel by default).
+# Adds the body to promtact::catalog and its test as gate_<id>_<kind>_tests (kind kernel by default).
 # A HOST gate is also part of --host-only and promtact-host. It may use only what promtact_host_gates links.
 # The gates of one GROUP are compiled as one translation unit.
 function(promtact_gate id)
@@ -36,17 +36,17 @@ function(promtact_gate id)
       message(FATAL_ERROR "gate ${id} has no gates/${id}/${file}")
     endif()
   endforeach()
-  set(target promtact_gate_catalog)
+  set(target promtact_catalog)
   if(arg_HOST)
     set(target promtact_host_gates)
     set_property(GLOBAL APPEND PROPERTY PROMTACT_HOST_GATES ${id})
   endif()
   target_sources(${target} PRIVATE ${id}/gate.cpp ${arg_SOURCES})
   set_source_files_properties(${id}/gate.cpp ${arg_SOURCES} PROPERTIES UNITY_GROUP "${arg_GROUP}")
-  promtact_use(PRIVATE promtact_gate_catalog ${arg_DEPENDS})
+  promtact_use(PRIVATE promtact_catalog ${arg_DEPENDS})
   set_property(GLOBAL APPEND PROPERTY PROMTACT_GATES ${id})
   promtact_test(gate_${id} KIND ${arg_KIND} SLOW "${arg_SLOW}" FILES ${id}/gate_test.cpp
-                DEPENDS promtact::gate_catalog promtact::gates promtact::base ${arg_DEPENDS})
+                DEPENDS promtact::catalog promtact::gates promtact::base ${arg_DEPENDS})
 endfunction()
 
 # Writes <name>.cpp into the build tree. Its function <name>() returns the gates of a global property.
@@ -58,7 +58,7 @@ function(promtact_write_catalog name property)
     string(APPEND includes "#include \"${id}/gate.hpp\"\n")
     string(APPEND entries "\n        {&${id}_info, &run_${id}},")
   endforeach()
-  configure_file(catalog.cpp.in ${name}.cpp @ONLY)
+  configure_file(catalog/catalog.cpp.in ${name}.cpp @ONLY)
 endfunction()
 
 # Called after the last promtact_gate(). Refuses a gate's folder that has no such line.

@@ -111,6 +111,21 @@ function(promtact_part name)
   add_dependencies(${arg_OF} ${name})
 endfunction()
 
+# promtact_read(<file> <variable>): file(READ) that configures again when the file changes.
+function(promtact_read file variable)
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS "${file}")
+  file(READ "${file}" text)
+  set(${variable} "${text}" PARENT_SCOPE)
+endfunction()
+
+# promtact_embed(<name>.in <mark> <value>): writes <name> into the build folder, with <value> in place of @<mark>@.
+function(promtact_embed file mark value)
+  promtact_read("${file}" text)
+  string(REPLACE "@${mark}@" "${value}" text "${text}")
+  cmake_path(GET file STEM LAST_ONLY name)
+  file(GENERATE OUTPUT "${CMAKE_CURRENT_BINARY_DIR}/${name}" CONTENT "${text}")
+endfunction()
+
 # Files that other files include but a tool writes (BPF skeletons) hang below this target, so that clang-tidy can have
 # them without a build.
 add_custom_target(promtact_generated)

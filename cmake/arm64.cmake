@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright the Promtact authors
 #
-# Toolchain of the arm64 preset: Debian's cross compiler, and the libraries that tools/release/portable/sysroot.sh unpacks.
+# Toolchain of the arm64 preset: Debian's cross compiler, and the libraries of tools/release/portable/sysroot.sh.
 set(CMAKE_SYSTEM_NAME Linux)
 set(CMAKE_SYSTEM_PROCESSOR aarch64)
 set(CMAKE_C_COMPILER aarch64-linux-gnu-gcc)

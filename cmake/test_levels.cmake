@@ -40,6 +40,6 @@ function(promtact_label_test name level)
       set(level release)
     endif()
   endforeach()
-  # tools/build/run_tests.sh gives ctest 3 job slots for each CPU. kernel_lock.cmake lowers this for tests that mostly wait.
+  # run_tests.sh gives ctest 3 job slots for each CPU. kernel_lock.cmake lowers this for tests that mostly wait.
   set_tests_properties("${name}" PROPERTIES LABELS "${ARGN};level-${level}" PROCESSORS 3)
 endfunction()

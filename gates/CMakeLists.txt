@@ -7,39 +7,39 @@ add_subdirectory(framework)
 
 if(PROMTACT_KERNEL)
 
-  promtact_library(gate_stalls UNIT gates SOURCES watch/estimate.cpp watch/ledger.cpp watch/metrics.cpp
-    watch/metrics_server.cpp watch/observer.cpp watch/page.cpp watch/report.cpp watch/rules.cpp
-    watch/gate_trace.cpp watch/selection.cpp watch/statistics.cpp watch/stuck_disks.cpp watch/watch.cpp
-    watch/activity.cpp watch/disk_layout.cpp watch/http_probe.cpp watch/outages.cpp watch/probe_account.cpp
-    watch/prober.cpp
-    DEPENDS promtact::gates PRIVATE promtact::cli promtact::ebpf promtact::gate_peer promtact::http)
-  promtact_test(gate_stalls FILES watch/disk_layout_test.cpp watch/probe_test.cpp watch/stalls_test.cpp
-                DEPENDS promtact::gate_stalls)
-  promtact_fuzz(gate_stalls watch/http_probe_fuzz.cpp DEPENDS promtact::gate_stalls)
-  promtact_script_test(WatchAlerts.EachFiresOnlyOnItsProblem LABELS script gate_stalls
+  promtact_library(watch UNIT gates/watch SOURCES watch/activity.cpp watch/disk_layout.cpp watch/estimate.cpp
+    watch/gate_trace.cpp watch/http_probe.cpp watch/ledger.cpp watch/metrics.cpp watch/metrics_server.cpp
+    watch/observer.cpp watch/outages.cpp watch/page.cpp watch/probe_account.cpp watch/prober.cpp watch/report.cpp
+    watch/rules.cpp watch/selection.cpp watch/statistics.cpp watch/stuck_disks.cpp watch/watch.cpp
+    DEPENDS promtact::gates PRIVATE promtact::cli promtact::ebpf promtact::peer promtact::http)
+  promtact_test(gate_watch FILES watch/disk_layout_test.cpp watch/probe_test.cpp watch/stalls_test.cpp
+                DEPENDS promtact::watch)
+  promtact_fuzz(gate_watch watch/http_probe_fuzz.cpp DEPENDS promtact::watch)
+  promtact_script_test(WatchAlerts.EachFiresOnlyOnItsProblem LABELS script gate_watch
     COMMAND sh -c "command -v promtool || exit 77 && promtool test rules gates/watch/alerts_test.yml")
 
   # The library all gates are compiled into, and what several of them share.
-  promtact_library(gate_catalog UNIT gates SOURCES "${CMAKE_CURRENT_BINARY_DIR}/catalog.cpp" DEPENDS promtact::gates)
+  promtact_library(catalog UNIT gates/catalog SOURCES "${CMAKE_CURRENT_BINARY_DIR}/catalog.cpp" DEPENDS promtact::gates)
   set(examples "${PROJECT_SOURCE_DIR}/examples")
-  target_include_directories(promtact_gate_catalog PRIVATE "${CMAKE_CURRENT_SOURCE_DIR}" "${examples}")
-  promtact_part(promtact_host_gates OF promtact_gate_catalog SOURCES "${CMAKE_CURRENT_BINARY_DIR}/host_catalog.cpp"
-    support/storage/direct_target.cpp support/storage/durable_write.cpp support/storage/flush_evidence.cpp
-    support/storage/guarded_path.cpp support/storage/node_storage.cpp support/storage/sync_writer.cpp
-    support/storage/append_log.cpp support/storage/checklist.cpp support/storage/pause_watch.cpp
-    support/storage/mapped_devices.cpp
-    support/storage/nvme.cpp support/storage/thin_pool.cpp support/storage/volume_room.cpp
-    support/storage/latency_timeline.cpp support/storage/timed_writes.cpp support/storage/write_timer.cpp
-    DEPENDS promtact::ebpf promtact::gate_peer promtact::gates promtact::netns promtact::uring promtact::wal_uring
-            promtact::gate_stalls promtact_chaos_network)
-  target_sources(promtact_gate_catalog PRIVATE $<TARGET_OBJECTS:example_paxos>)
-  add_dependencies(promtact_gate_catalog example_paxos)
+  target_include_directories(promtact_catalog PRIVATE "${CMAKE_CURRENT_SOURCE_DIR}" "${examples}")
+  promtact_part(promtact_host_gates OF promtact_catalog SOURCES support/storage/append_log.cpp
+    support/storage/checklist.cpp support/storage/direct_target.cpp support/storage/durable_write.cpp
+    support/storage/flush_evidence.cpp support/storage/guarded_path.cpp support/storage/latency_timeline.cpp
+    support/storage/mapped_devices.cpp support/storage/node_storage.cpp support/storage/nvme.cpp
+    support/storage/pause_watch.cpp support/storage/sync_writer.cpp support/storage/thin_pool.cpp
+    support/storage/timed_writes.cpp support/storage/volume_room.cpp support/storage/write_timer.cpp
+    "${CMAKE_CURRENT_BINARY_DIR}/host_catalog.cpp"
+    DEPENDS promtact::ebpf promtact::peer promtact::gates promtact::netns promtact::uring promtact::wal_uring
+            promtact::watch promtact_chaos_network)
+  target_include_directories(promtact_host_gates PUBLIC catalog/include)
+  target_sources(promtact_catalog PRIVATE $<TARGET_OBJECTS:example_paxos>)
+  add_dependencies(promtact_catalog example_paxos)
   promtact_test(gate_storage FILES support/storage/guarded_path_test.cpp support/storage/support_test.cpp
     support/storage/modelled_disks_test.cpp
-    DEPENDS promtact::gate_catalog promtact::uring)
+    DEPENDS promtact::catalog promtact::uring)
   promtact_test(gate_storage KIND kernel FILES support/storage/faulty_disks_test.cpp
-    DEPENDS promtact::gate_catalog promtact::powercut)
-  promtact_test(catalog FILES catalog/catalog_test.cpp DEPENDS promtact::gate_catalog)
+    DEPENDS promtact::catalog promtact::block)
+  promtact_test(catalog FILES catalog/catalog_test.cpp DEPENDS promtact::catalog)
 
   foreach(case IN ITEMS SummaryOutsideACheckout DroppedFlushes Overlays Btrfs WithoutDirectIo TightLimits
                         ChangingAddresses TaskAndFileLimits PidsMax BusyCpu FailedCluster WithoutTlc
@@ -51,27 +51,27 @@ if(PROMTACT_KERNEL)
                          COMMAND gates/testing/hosts_test.sh $<TARGET_FILE:promtact> ${case})
   endforeach()
 
-  promtact_library(gate_fleet UNIT gates SOURCES fleet/cells.cpp fleet/compare_hosts.cpp fleet/csv.cpp
+  promtact_library(fleet UNIT gates/fleet SOURCES fleet/cells.cpp fleet/compare_hosts.cpp fleet/csv.cpp
     fleet/find_hosts.cpp fleet/html.cpp fleet/json.cpp fleet/outliers.cpp fleet/prometheus.cpp fleet/read_hosts.cpp
     DEPENDS promtact::gates PRIVATE promtact::cli)
-  promtact_test(gate_fleet FILES fleet/fleet_test.cpp fleet/one_verdict_test.cpp DEPENDS promtact::gate_fleet)
-  promtact_fuzz(gate_fleet fleet/fleet_fuzz.cpp DEPENDS promtact::gate_fleet)
+  promtact_test(gate_fleet FILES fleet/fleet_test.cpp fleet/one_verdict_test.cpp DEPENDS promtact::fleet)
+  promtact_fuzz(gate_fleet fleet/fleet_fuzz.cpp DEPENDS promtact::fleet)
   promtact_script_test(FleetCommand.ReadsReleasedResultsAndWritesEveryFormat LABELS unit script gate_fleet
                        COMMAND python3 gates/fleet/command_test.py $<TARGET_FILE:promtact>)
   promtact_script_test(FleetPlaybook.FindsASlowDiskABadLinkAndAnUnreachableHost KERNEL LABELS campaign TIMEOUT 1800
                        COMMAND python3 gates/fleet/playbook_test.py $<TARGET_FILE:promtact>)
 
   # The gates run in the order of these lines.
-  promtact_gate(hardware_health HOST GROUP hardware KIND unit DEPENDS promtact::gate_peer
+  promtact_gate(hardware_health HOST GROUP hardware KIND unit DEPENDS promtact::peer
                 SOURCES hardware_health/arrays.cpp hardware_health/drives.cpp hardware_health/links.cpp
                         hardware_health/readings.cpp hardware_health/rules.cpp)
-  promtact_fuzz(gate_hardware_health hardware_health/kernel_text_fuzz.cpp DEPENDS promtact::gate_catalog)
-  promtact_gate(uring_probe HOST GROUP storage_support DEPENDS promtact::uring)
-  promtact_gate(direct_io HOST GROUP storage_support DEPENDS promtact::uring)
-  promtact_gate(direct_wal HOST GROUP storage_support DEPENDS promtact::wal_uring promtact::uring)
+  promtact_fuzz(gate_hardware_health hardware_health/kernel_text_fuzz.cpp DEPENDS promtact::catalog)
+  promtact_gate(uring_probe HOST GROUP storage DEPENDS promtact::uring)
+  promtact_gate(direct_io HOST GROUP storage DEPENDS promtact::uring)
+  promtact_gate(direct_wal HOST GROUP storage DEPENDS promtact::wal_uring promtact::uring)
   promtact_gate(storage_faults GROUP storage SLOW KilledAtEachPoint SOURCES storage_faults/session.cpp
                 DEPENDS promtact::wal_uring promtact::uring)
-  promtact_gate(crash_images GROUP storage KIND unit DEPENDS promtact::wal_crash)
+  promtact_gate(crash_images GROUP storage KIND unit DEPENDS promtact::crash_harness)
   promtact_gate(wal_throughput GROUP storage SLOW KilledAtEachPoint
                 SOURCES wal_throughput/ceiling.cpp wal_throughput/interval.cpp wal_throughput/same_cpu.cpp
                         wal_throughput/frame_loop.cpp wal_throughput/xxh3_avx2.cpp
@@ -80,7 +80,7 @@ if(PROMTACT_KERNEL)
     set_source_files_properties(wal_throughput/xxh3_avx2.cpp PROPERTIES COMPILE_OPTIONS "-mavx2;-O3"
                                 SKIP_PRECOMPILE_HEADERS ON)
   endif()
-  promtact_gate(durable_write_file HOST GROUP storage_support DEPENDS promtact::gate_stalls promtact::uring)
+  promtact_gate(durable_write_file HOST GROUP storage DEPENDS promtact::watch promtact::uring)
   promtact_gate(host_health HOST GROUP host KIND unit
                 SOURCES host_health/present_limits.cpp host_health/readings.cpp host_health/rules.cpp
                         host_health/watch.cpp)
@@ -88,37 +88,7 @@ if(PROMTACT_KERNEL)
   promtact_gate(disk_at_work HOST GROUP host KIND unit
                 SOURCES disk_at_work/safe_size.cpp disk_at_work/ramp.cpp disk_at_work/rules.cpp
                 disk_at_work/report.cpp disk_at_work/workload.cpp)
-  promtact_test(gate_reruns FILES disk_at_work/reruns_test.cpp DEPENDS promtact::gate_catalog)
-  if(PROJECT_IS_TOP_LEVEL)
-    promtact_executable(promtact_model_disk SOURCES ../verification/selftest/etcd_hosts/model_disk.cpp DEPENDS PkgConfig::FUSE)
-    promtact_script_test(WatchedHosts.Sample KERNEL LABELS kernel COMMAND python3 -B
-      verification/selftest/etcd_hosts/watch_test.py $<TARGET_FILE:promtact_host> $<TARGET_FILE:promtact_model_disk>
-      Causes.test_a_slow_disk_and_a_file_name_that_is_markup Waits.test_a_full_log_pipe Waits.test_a_page_fault
-      Waits.test_chosen_sleeps_are_no_stalls Requests.test_syncs_are_counted_and_timed Groups.test_a_unit_is_followed
-      Names.test_the_open_of_musl Names.test_the_slow_disk_of_a_mirror)
-    promtact_script_test(WatchedHosts.Probes KERNEL LABELS kernel COMMAND python3 -B
-      verification/selftest/etcd_hosts/watch_probe_test.py $<TARGET_FILE:promtact_host> $<TARGET_FILE:promtact_model_disk>)
-    promtact_script_test(WatchedHosts.OpenCalls KERNEL LABELS kernel COMMAND python3 -B
-      verification/selftest/etcd_hosts/watch_open_call_test.py $<TARGET_FILE:promtact_host> $<TARGET_FILE:promtact_model_disk>)
-    promtact_script_test(ModelledHosts.Sample KERNEL LABELS kernel COMMAND python3 -B
-      verification/selftest/etcd_hosts/hosts_test.py $<TARGET_FILE:promtact_host> $<TARGET_FILE:promtact_model_disk>
-      Neighbours.test_a_resting_database_in_a_container_and_another_directory
-      Neighbours.test_logs_and_its_own_output_are_no_neighbours)
-    foreach(case IN ITEMS Disks SafeSizes Neighbours Volumes Profiles Limits Pauses)
-      promtact_script_test(ModelledHosts.${case} KERNEL LABELS kernel COMMAND python3 -B
-        verification/selftest/etcd_hosts/hosts_test.py $<TARGET_FILE:promtact_host> $<TARGET_FILE:promtact_model_disk> ${case})
-    endforeach()
-    foreach(case IN ITEMS HiddenUsers QuietEtcd)
-      promtact_script_test(ModelledHosts.${case} KERNEL LABELS slow COMMAND python3 -B
-        verification/selftest/etcd_hosts/hosts_test.py $<TARGET_FILE:promtact_host> $<TARGET_FILE:promtact_model_disk> ${case})
-    endforeach()
-    promtact_script_test(WatchedHosts.SmallFiles KERNEL LABELS slow COMMAND python3 -B
-      verification/selftest/etcd_hosts/watch_test.py $<TARGET_FILE:promtact_host> $<TARGET_FILE:promtact_model_disk> SmallFiles)
-    foreach(case IN ITEMS Causes Counts Gates Groups Names Requests Waits)
-      promtact_script_test(WatchedHosts.${case} KERNEL LABELS kernel COMMAND python3 -B
-        verification/selftest/etcd_hosts/watch_test.py $<TARGET_FILE:promtact_host> $<TARGET_FILE:promtact_model_disk> ${case})
-    endforeach()
-  endif()
+  promtact_test(gate_reruns FILES disk_at_work/reruns_test.cpp DEPENDS promtact::catalog)
 
   promtact_gate(netns_lifecycle HOST GROUP network DEPENDS promtact::netns)
   promtact_gate(bpf_load HOST GROUP network DEPENDS promtact::ebpf)
@@ -127,23 +97,23 @@ if(PROMTACT_KERNEL)
                 DEPENDS promtact::chaos promtact::ebpf promtact::netns)
 
   # These two need a listener on a second host, and run only on request.
-  promtact_library(gate_peer UNIT gates SOURCES support/peer/carriers.cpp support/peer/listener.cpp
+  promtact_library(peer UNIT gates/support/peer SOURCES support/peer/carriers.cpp support/peer/listener.cpp
     support/peer/pattern.cpp support/peer/responder.cpp support/peer/session.cpp support/peer/socket.cpp
     support/peer/wire.cpp DEPENDS promtact::gates)
-  promtact_test(gate_peer FILES support/peer/listener_test.cpp support/peer/wire_test.cpp DEPENDS promtact::gate_peer)
-  promtact_fuzz(gate_peer support/peer/listener_fuzz.cpp DEPENDS promtact::gate_peer)
+  promtact_test(gate_peer FILES support/peer/listener_test.cpp support/peer/wire_test.cpp DEPENDS promtact::peer)
+  promtact_fuzz(gate_peer support/peer/listener_fuzz.cpp DEPENDS promtact::peer)
   promtact_gate(peer_network HOST GROUP peer
                 SOURCES peer_network/heartbeats.cpp peer_network/path.cpp peer_network/prober.cpp
                 peer_network/exchanges.cpp peer_network/reach.cpp
-                DEPENDS promtact::gate_peer promtact::chaos)
+                DEPENDS promtact::peer promtact::chaos)
   promtact_gate(plug_pull HOST GROUP peer KIND unit
-                SOURCES plug_pull/files.cpp plug_pull/writer.cpp DEPENDS promtact::gate_peer)
+                SOURCES plug_pull/files.cpp plug_pull/writer.cpp DEPENDS promtact::peer)
 
-  promtact_gate(engine_equivalence GROUP protocol KIND unit DEPENDS promtact::engine_reference)
+  promtact_gate(engine_equivalence GROUP protocol KIND unit DEPENDS promtact::reference)
   promtact_gate(determinism_twin GROUP protocol KIND unit DEPENDS promtact::sim_main)
   promtact_gate(seed_sweep GROUP protocol KIND slow DEPENDS promtact::sim_main)
   promtact_gate(raft_sweep GROUP protocol KIND slow DEPENDS promtact::raft_sim promtact::sim_main)
-  promtact_gate(raft_equivalence GROUP protocol KIND unit DEPENDS promtact::raft_equivalence)
+  promtact_gate(raft_equivalence GROUP protocol KIND unit DEPENDS promtact::equivalence)
   promtact_gate(hot_path_allocations GROUP protocol KIND unit
                 SOURCES hot_path_allocations/counting_new.cpp DEPENDS promtact::raft)
   # Replaces operator new, so it keeps an object file of its own.
@@ -153,8 +123,8 @@ if(PROMTACT_KERNEL)
   promtact_gate(linearizability GROUP cluster_failover SLOW PassesLive DEPENDS promtact::chaos promtact::cluster)
   promtact_gate(power_cut SLOW PassesAndNames
                 SOURCES power_cut/operations.cpp power_cut/rig.cpp power_cut/service.cpp power_cut/storage.cpp
-                DEPENDS promtact::cluster promtact::powercut promtact::wal_uring promtact::uring)
-  promtact_gate(tla_model GROUP protocol KIND slow DEPENDS promtact::model)
+                DEPENDS promtact::cluster promtact::block promtact::wal_uring promtact::uring)
+  promtact_gate(tla_model GROUP protocol KIND slow DEPENDS promtact::tla)
 
   promtact_write_catalogs()
 endif()

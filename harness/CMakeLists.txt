@@ -15,6 +15,7 @@ set(commands
     commands/client/status.cpp
     commands/client/target.cpp
     commands/mutants.cpp
+    commands/new.cpp
     commands/verify.cpp
     commands/version.cpp
     commands/wal/wal.cpp
@@ -68,38 +69,40 @@ if(PROMTACT_KERNEL)
 endif()
 
 set(sources)
-set(units promtact::base promtact::cli promtact::gates promtact::sim_main promtact::wal_tools)
+set(units promtact::base promtact::cli promtact::gates promtact::sim_main promtact::templates promtact::wal_tools)
 if(PROMTACT_KERNEL)
   list(APPEND sources container_flags.cpp git_history.cpp)
   add_subdirectory(bench)
   list(APPEND units promtact::ebpf promtact::netns promtact::uring)
-  set(catalog promtact::gate_catalog promtact::gate_fleet promtact::gate_peer promtact::gate_stalls promtact::chaos
-              promtact::chaos_search promtact::compose promtact::node_host promtact::durability)
-  set(bench promtact::harness_bench)
+  set(catalog promtact::catalog promtact::fleet promtact::peer promtact::watch promtact::chaos
+              promtact::search promtact::compose promtact::node_host promtact::powercut)
+  set(bench promtact::bench)
   set(tests probe/report_test.cpp probe/sources_test.cpp)
   set(kernel_tests git_history_test.cpp probe/probe_kernel_test.cpp)
 endif()
 if(sources)
-  promtact_library(harness UNIT base/cli SOURCES ${sources} DEPENDS ${units} PRIVATE fmt::fmt)
+  promtact_library(harness SOURCES ${sources} DEPENDS ${units} PRIVATE fmt::fmt)
 else()
-  promtact_library(harness UNIT base/cli INTERFACE DEPENDS ${units})
+  promtact_library(harness INTERFACE DEPENDS ${units})
 endif()
 set(gates_commands ${commands})
-list(FILTER gates_commands INCLUDE REGEX "^commands/(gates|probe)")
-list(FILTER commands EXCLUDE REGEX "^commands/(gates|probe)")
+list(FILTER gates_commands INCLUDE REGEX "^commands/gates/")
+list(FILTER commands EXCLUDE REGEX "^commands/gates/")
 promtact_umbrella(promtact SOURCES promtact.cpp linkage.cpp ${commands} LINKS ${links}
                   DEPENDS promtact::harness promtact::history promtact::build_info example_paxos example_multipaxos
-                  promtact::service_main promtact::raft_sim promtact::service_sim promtact::cluster promtact::model
+                  promtact::service_main promtact::raft_sim promtact::service_sim promtact::cluster promtact::tla
                   ${catalog} ${bench} fmt::fmt)
 set_source_files_properties(linkage.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON) # the portable file has its own
 if(PROMTACT_KERNEL)
   promtact_part(promtact_gates_commands OF promtact SOURCES ${gates_commands}
-                DEPENDS promtact::build_info promtact::cli promtact::gate_fleet promtact::gate_peer promtact::gates
-                        promtact::gate_stalls promtact::netns promtact::uring fmt::fmt)
+                DEPENDS promtact::build_info promtact::cli promtact::fleet promtact::peer promtact::gates
+                        promtact::watch promtact::netns promtact::uring fmt::fmt)
   promtact_part(promtact_probe OF promtact_harness SOURCES probe/bpf.cpp probe/cgroups.cpp probe/devices.cpp
                 probe/io_uring.cpp probe/kernel.cpp probe/network.cpp probe/privileges.cpp probe/report.cpp
                 probe/report_json.cpp probe/report_text.cpp probe/storage.cpp
                 DEPENDS promtact::cli promtact::ebpf promtact::gates promtact::netns promtact::uring fmt::fmt)
+  # Both programs link the host's gates, which these commands call.
+  target_include_directories(promtact_gates_commands PRIVATE "${PROJECT_SOURCE_DIR}/gates/catalog/include")
   # What `make gates` builds first. It is promtact-probe until the full program takes that link over.
   promtact_executable(promtact_host SOURCES promtact_host.cpp
                       DEPENDS promtact_chaos_network promtact_gates_commands promtact_host_gates promtact_probe)
@@ -118,7 +121,7 @@ if(tests)
   promtact_script_test(Manuals.FollowTheHelp LABELS unit
                        COMMAND harness/testing/manuals_test.sh $<TARGET_FILE:promtact>)
   promtact_test(gates_peer KIND kernel SLOW "TwoPeers|AnMtuBlackHole|OtherFilesystems" FILES tests/gates_peer_test.cpp
-    DEPENDS promtact::chaos promtact::gates promtact::powercut)
+    DEPENDS promtact::chaos promtact::gates promtact::block)
 endif()
 promtact_test(harness FILES ${tests} tests/help_test.cpp testing/process.cpp DEPENDS promtact::harness fmt::fmt)
 promtact_test(harness KIND kernel FILES tests/cli_table_test.cpp tests/wal_append_test.cpp

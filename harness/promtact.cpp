@@ -10,19 +10,20 @@
 #include <vector>
 
 #include <promtact/base/os/process.hpp>
-#include <promtact/cluster/local_cluster.hpp>
 #include <promtact/cli/command.hpp>
 #include <promtact/cli/umbrella.hpp>
+#include <promtact/cluster/local_cluster.hpp>
 #include <promtact/raft_sim/protocol.hpp>
 #include <promtact/service/main.hpp>
 #include <promtact/service_sim/protocol.hpp>
 #include <promtact/sim/sim_main.hpp>
 
 #include "commands/chaos/chaos.hpp"
+#include "commands/chaos/compose.hpp"
 #include "commands/check.hpp"
 #include "commands/client/commands.hpp"
-#include "commands/chaos/compose.hpp"
 #include "commands/mutants.hpp"
+#include "commands/new.hpp"
 #include "commands/powercut/powercut.hpp"
 #include "commands/verify.hpp"
 #include "linkage.hpp"
@@ -120,10 +121,7 @@ std::span<const Command> commands() {
             rows.push_back(std::move(command));
         for (Command& command : linkage_commands())
             rows.push_back(std::move(command));
-        using Words = std::span<const std::string>;
-        rows.push_back(
-            {"new", "create a project that simulates your own protocol", "",
-             [tool](Words words) { return sim::run_new(tool, words); }});
+        rows.push_back({"new", "create a project that simulates your own protocol", "", &run_new});
         std::ranges::sort(rows, {}, &Command::name);
         return rows;
     }();

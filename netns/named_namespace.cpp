@@ -10,8 +10,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include <promtact/base/os/kill_point.hpp>
 #include <promtact/base/host/procfs.hpp>
+#include <promtact/base/os/kill_point.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/netns/named_namespace.hpp>
 

@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright the Promtact authors
-promtact_library(wal SOURCES format/block.cpp storage/device_journal.cpp storage/device_storage.cpp
-  storage/fault_storage.cpp format/format.cpp format/frame.cpp format/frame_builder.cpp core/judge.cpp
-  core/log_commit.cpp core/log_core.cpp core/log_maintain.cpp core/log_open.cpp core/log_read.cpp format/record.cpp
-  legacy/recovery.cpp core/scan.cpp core/scan_verdict.cpp format/checksum_avx2.cpp
+promtact_library(wal SOURCES core/judge.cpp core/log_commit.cpp core/log_core.cpp core/log_maintain.cpp
+  core/log_open.cpp core/log_read.cpp core/scan.cpp core/scan_verdict.cpp format/block.cpp format/checksum_avx2.cpp
+  format/format.cpp format/frame.cpp format/frame_builder.cpp format/record.cpp legacy/recovery.cpp
+  storage/device_journal.cpp storage/device_storage.cpp storage/fault_storage.cpp
   DEPENDS promtact::base)
 if(CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64)
   set_source_files_properties(format/checksum_avx2.cpp PROPERTIES COMPILE_OPTIONS "-mavx2;-O3"
@@ -27,8 +27,8 @@ promtact_fuzz(wal snapshot/snapshot_fuzz.cpp DEPENDS promtact::wal)
 
 # What `promtact wal` is made of: explaining, dumping, repairing, exporting and filling a log through any storage.
 promtact_library(wal_tools UNIT wal SOURCES tools/base64.cpp tools/dump.cpp tools/dump_blocks.cpp tools/explain.cpp
-  tools/export.cpp tools/export_reader.cpp tools/export_writer.cpp tools/fill.cpp tools/migrate.cpp tools/repair.cpp
-  tools/repair_run.cpp tools/salvage.cpp tools/intact_records.cpp tools/staged_log.cpp
+  tools/export.cpp tools/export_reader.cpp tools/export_writer.cpp tools/fill.cpp tools/intact_records.cpp
+  tools/migrate.cpp tools/repair.cpp tools/repair_run.cpp tools/salvage.cpp tools/staged_log.cpp
   DEPENDS promtact::wal PRIVATE fmt::fmt)
 if(PROMTACT_TESTS)
   file(ARCHIVE_EXTRACT INPUT "${CMAKE_CURRENT_SOURCE_DIR}/testdata/6b73aed.tar.gz"
@@ -50,11 +50,12 @@ endif()
 
 promtact_test(wal FILES format/block_test.cpp core/clean_close_test.cpp tests/crash_controls_test.cpp
   tests/crash_images_test.cpp tests/damage_files_test.cpp tests/damage_test.cpp storage/fault_storage_test.cpp
-  format/format_test.cpp core/full_disk_test.cpp core/log_begin_test.cpp core/log_core_test.cpp core/log_faults_test.cpp
-  format/record_test.cpp legacy/recovery_memory_test.cpp legacy/recovery_test.cpp core/tail_test.cpp
-  core/errno_matrix_test.cpp core/unwritten_segment_test.cpp core/adjacent_frames_test.cpp format/record_slot_test.cpp
-  DEPENDS promtact::wal_crash allocation_peak promtact::wal_tools TIMEOUT 600)
-promtact_test(wal KIND campaign FILES tests/crash_campaign.cpp DEPENDS promtact::wal_crash TIMEOUT 3600)
+  format/format_test.cpp core/full_disk_test.cpp core/log_begin_test.cpp core/log_core_test.cpp
+  core/log_faults_test.cpp format/record_test.cpp legacy/recovery_memory_test.cpp legacy/recovery_test.cpp
+  core/tail_test.cpp core/errno_matrix_test.cpp core/unwritten_segment_test.cpp core/adjacent_frames_test.cpp
+  format/record_slot_test.cpp
+  DEPENDS promtact::crash_harness allocation_peak promtact::wal_tools TIMEOUT 600)
+promtact_test(wal KIND campaign FILES tests/crash_campaign.cpp DEPENDS promtact::crash_harness TIMEOUT 3600)
 if(TARGET wal_campaign_tests) # else its unoptimised copies of inline functions replace the library's
   target_compile_options(wal_campaign_tests PRIVATE -O2)
   set_target_properties(wal_campaign_tests PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)
@@ -82,4 +83,7 @@ if(PROMTACT_KERNEL)
   promtact_test(wal_kill KIND kernel FILES tests/kill_kernel_test.cpp DEPENDS wal_kill)
   promtact_test(wal_kill KIND campaign FILES tests/kill_campaign.cpp DEPENDS wal_kill TIMEOUT 3600)
 endif()
+
+# The enumeration of crash images: a library, since a gate runs it too.
+promtact_library(crash_harness UNIT wal/crash_harness SOURCES crash_harness/crash_harness.cpp DEPENDS promtact::wal)
 add_subdirectory(testing)

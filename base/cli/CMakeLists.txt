@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright the Promtact authors
 #
-# Flags, subcommands and help for every program. The headers are included as <promtact/harness/...>.
+# Flags, subcommands and help for every program.
 promtact_library(cli UNIT base/cli
   SOURCES conclusion.cpp correction.cpp fail.cpp flags.cpp long_run.cpp outputs.cpp umbrella.cpp word.cpp
   DEPENDS promtact::base PRIVATE fmt::fmt CLI11::CLI11)

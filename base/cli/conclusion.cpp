@@ -9,10 +9,10 @@
 #include <promtact/base/assert.hpp>
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/os/list_directory.hpp>
-#include <promtact/base/text/markup.hpp>
 #include <promtact/base/os/private_files.hpp>
 #include <promtact/base/os/private_outputs.hpp>
 #include <promtact/base/text.hpp>
+#include <promtact/base/text/markup.hpp>
 #include <promtact/base/text/user_text.hpp>
 #include <promtact/cli/conclusion.hpp>
 #include <promtact/cli/long_run.hpp>

@@ -17,8 +17,8 @@
 #include <promtact/base/assert.hpp>
 #include <promtact/base/durations.hpp>
 #include <promtact/base/numbers.hpp>
-#include <promtact/base/text/shell_word.hpp>
 #include <promtact/base/text.hpp>
+#include <promtact/base/text/shell_word.hpp>
 #include <promtact/cli/flags.hpp>
 #include <promtact/cli/word.hpp>
 

@@ -11,8 +11,8 @@
 #include <fmt/format.h>
 
 #include <promtact/base/assert.hpp>
-#include <promtact/base/os/env.hpp>
 #include <promtact/base/error_text.hpp>
+#include <promtact/base/os/env.hpp>
 #include <promtact/cli/umbrella.hpp>
 #include <promtact/cli/word.hpp>
 

@@ -9,8 +9,8 @@
 #include <openssl/evp.h>
 
 #include <promtact/base/bytes.hpp>
-#include <promtact/base/sha256.hpp>
 #include <promtact/base/os/sys.hpp>
+#include <promtact/base/sha256.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/base/unique_fd.hpp>
 

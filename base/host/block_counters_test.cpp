@@ -2,8 +2,8 @@
 // Copyright the Promtact authors
 #include <array>
 
-#include <promtact/base/host/block_counters.hpp>
 #include <promtact/base/choice.hpp>
+#include <promtact/base/host/block_counters.hpp>
 
 #include "fake_system.hpp"
 

@@ -4,8 +4,8 @@
 #include <map>
 
 #include <promtact/base/host/kernel_text.hpp>
-#include <promtact/base/os/list_directory.hpp>
 #include <promtact/base/host/procfs.hpp>
+#include <promtact/base/os/list_directory.hpp>
 
 namespace promtact {
 namespace {

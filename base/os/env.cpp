@@ -7,8 +7,8 @@
 #include <unistd.h>
 
 #include <promtact/base/assert.hpp>
-#include <promtact/base/os/env.hpp>
 #include <promtact/base/numbers.hpp>
+#include <promtact/base/os/env.hpp>
 
 namespace promtact {
 namespace {

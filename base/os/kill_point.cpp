@@ -5,9 +5,9 @@
 
 #include <unistd.h>
 
+#include <promtact/base/numbers.hpp>
 #include <promtact/base/os/env.hpp>
 #include <promtact/base/os/kill_point.hpp>
-#include <promtact/base/numbers.hpp>
 
 namespace promtact {
 namespace {

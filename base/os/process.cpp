@@ -19,9 +19,9 @@
 #include <linux/close_range.h>
 
 #include <promtact/base/host/job_limits.hpp>
+#include <promtact/base/host/procfs.hpp>
 #include <promtact/base/numbers.hpp>
 #include <promtact/base/os/process.hpp>
-#include <promtact/base/host/procfs.hpp>
 #include <promtact/base/text.hpp>
 
 namespace promtact::process {

@@ -6,8 +6,8 @@
 #include <unistd.h>
 
 #include <promtact/base/assert.hpp>
-#include <promtact/base/os/env.hpp>
 #include <promtact/base/numbers.hpp>
+#include <promtact/base/os/env.hpp>
 #include <promtact/base/os/progress.hpp>
 #include <promtact/base/os/terminal.hpp>
 

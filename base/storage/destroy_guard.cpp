@@ -11,8 +11,8 @@
 
 #include <linux/fs.h>
 
-#include <promtact/base/storage/destroy_guard.hpp>
 #include <promtact/base/host/kernel_text.hpp>
+#include <promtact/base/storage/destroy_guard.hpp>
 
 namespace promtact {
 namespace {

@@ -9,8 +9,8 @@
 #include <sys/file.h>
 #include <sys/stat.h>
 
-#include <promtact/base/storage/directory_lock.hpp>
 #include <promtact/base/os/sys.hpp>
+#include <promtact/base/storage/directory_lock.hpp>
 #include <promtact/base/unique_fd.hpp>
 
 namespace promtact {

@@ -6,8 +6,8 @@
 #include <sys/stat.h>
 
 #include <promtact/base/assert.hpp>
-#include <promtact/base/storage/directory_owner.hpp>
 #include <promtact/base/os/sys.hpp>
+#include <promtact/base/storage/directory_owner.hpp>
 #include <promtact/base/unique_fd.hpp>
 
 namespace promtact {

@@ -11,9 +11,9 @@
 
 #include <gtest/gtest.h>
 
+#include <promtact/base/os/sys.hpp>
 #include <promtact/base/storage/directory_owner.hpp>
 #include <promtact/base/storage/storage_directory.hpp>
-#include <promtact/base/os/sys.hpp>
 #include <promtact/base/unique_fd.hpp>
 
 #include "temporary_directory.hpp"

@@ -9,9 +9,9 @@
 #include <unistd.h>
 
 #include <promtact/base/assert.hpp>
-#include <promtact/base/storage/directory_lock.hpp>
 #include <promtact/base/file_storage.hpp>
 #include <promtact/base/os/sys.hpp>
+#include <promtact/base/storage/directory_lock.hpp>
 
 namespace promtact {
 namespace {

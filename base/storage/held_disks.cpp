@@ -6,9 +6,9 @@
 #include <fcntl.h>
 #include <sys/stat.h>
 
-#include <promtact/base/storage/held_disks.hpp>
 #include <promtact/base/host/kernel_text.hpp>
 #include <promtact/base/host/mount_table.hpp>
+#include <promtact/base/storage/held_disks.hpp>
 
 namespace promtact {
 

@@ -14,11 +14,11 @@
 #include <promtact/base/assert.hpp>
 #include <promtact/base/host/block_device.hpp>
 #include <promtact/base/host/block_folder.hpp>
-#include <promtact/base/storage/directory_owner.hpp>
 #include <promtact/base/host/kernel_text.hpp>
 #include <promtact/base/os/kill_point.hpp>
-#include <promtact/base/storage/storage_directory.hpp>
 #include <promtact/base/os/sys.hpp>
+#include <promtact/base/storage/directory_owner.hpp>
+#include <promtact/base/storage/storage_directory.hpp>
 
 namespace promtact {
 namespace {

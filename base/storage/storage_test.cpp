@@ -5,8 +5,8 @@
 
 #include <gtest/gtest.h>
 
-#include <promtact/base/storage/split_storage.hpp>
 #include <promtact/base/storage.hpp>
+#include <promtact/base/storage/split_storage.hpp>
 
 namespace promtact {
 namespace {

@@ -11,8 +11,6 @@
 #include <promtact/base/choice.hpp>
 #include <promtact/base/counted.hpp>
 #include <promtact/base/crash_images.hpp>
-#include <promtact/base/storage/disk_image.hpp>
-#include <promtact/base/storage/disk_model.hpp>
 #include <promtact/base/errc.hpp>
 #include <promtact/base/fault.hpp>
 #include <promtact/base/history.hpp>
@@ -20,6 +18,8 @@
 #include <promtact/base/result.hpp>
 #include <promtact/base/scenario.hpp>
 #include <promtact/base/storage.hpp>
+#include <promtact/base/storage/disk_image.hpp>
+#include <promtact/base/storage/disk_model.hpp>
 #include <promtact/base/strong_id.hpp>
 #include <promtact/base/trace_hash.hpp>
 #include <promtact/base/units.hpp>

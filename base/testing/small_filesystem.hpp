@@ -26,8 +26,8 @@
 #include <linux/fs.h>
 
 #include <promtact/base/host/block_counters.hpp>
-#include <promtact/base/storage/loop_device.hpp>
 #include <promtact/base/result.hpp>
+#include <promtact/base/storage/loop_device.hpp>
 #include <promtact/base/unique_fd.hpp>
 
 namespace promtact::test_support {

@@ -4,8 +4,8 @@
 #include <span>
 #include <vector>
 
-#include <promtact/base/text/json_line.hpp>
 #include <promtact/base/text.hpp>
+#include <promtact/base/text/json_line.hpp>
 
 namespace promtact {
 namespace {

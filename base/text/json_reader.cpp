@@ -12,8 +12,8 @@
 
 #include <nlohmann/json.hpp>
 
-#include <promtact/base/text/json_items.hpp>
 #include <promtact/base/json_reader.hpp>
+#include <promtact/base/text/json_items.hpp>
 #include <promtact/base/text/user_text.hpp>
 
 namespace promtact {

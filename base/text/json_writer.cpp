@@ -4,8 +4,8 @@
 #include <nlohmann/json.hpp>
 
 #include <promtact/base/assert.hpp>
-#include <promtact/base/text/json_writer.hpp>
 #include <promtact/base/text.hpp>
+#include <promtact/base/text/json_writer.hpp>
 
 namespace promtact {
 namespace {

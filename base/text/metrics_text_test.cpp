@@ -4,8 +4,8 @@
 
 #include <gtest/gtest.h>
 
-#include <promtact/base/text/metrics_text.hpp>
 #include <promtact/base/os/process.hpp>
+#include <promtact/base/text/metrics_text.hpp>
 
 #include "temporary_directory.hpp"
 

@@ -8,9 +8,9 @@
 #include <sys/stat.h>
 
 #include <promtact/base/assert.hpp>
-#include <promtact/trace/file_inputs.hpp>
 #include <promtact/base/os/list_directory.hpp>
 #include <promtact/base/os/read_file.hpp>
+#include <promtact/trace/file_inputs.hpp>
 
 namespace promtact::process {
 

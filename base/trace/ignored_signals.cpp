@@ -21,9 +21,9 @@
 #include <unistd.h>
 
 #include <promtact/base/assert.hpp>
-#include <promtact/trace/ignored_signals.hpp>
 #include <promtact/base/host/procfs.hpp>
 #include <promtact/base/unique_fd.hpp>
+#include <promtact/trace/ignored_signals.hpp>
 
 #include "kernel_timeouts_internal.hpp"
 

@@ -16,8 +16,8 @@
 
 #include <climits>
 
-#include <promtact/trace/file_inputs.hpp>
 #include <promtact/base/os/read_file.hpp>
+#include <promtact/trace/file_inputs.hpp>
 #include <promtact/trace/system_calls.hpp>
 
 #include "forked_tracer_internal.hpp"

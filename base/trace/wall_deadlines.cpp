@@ -15,8 +15,8 @@
 #include <unistd.h>
 
 #include <promtact/base/assert.hpp>
-#include <promtact/base/os/list_directory.hpp>
 #include <promtact/base/numbers.hpp>
+#include <promtact/base/os/list_directory.hpp>
 #include <promtact/base/unique_fd.hpp>
 
 #include "kernel_timeouts_internal.hpp"

@@ -15,7 +15,7 @@ HERE = Path(__file__).resolve().parent
 
 def stage(source: str, folder: Path, manifest: str, version: str) -> None:
     shutil.copytree(HERE / source, folder, ignore=shutil.ignore_patterns("__pycache__"))
-    shutil.copy(HERE.parents[2] / "LICENSE", folder)
+    shutil.copy(HERE.parents[1] / "LICENSE", folder)
     (folder / manifest).write_text((folder / manifest).read_text().replace("0.0.0", version))
 
 

@@ -1,87 +1,48 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright the Promtact authors
 
-# Files that become part of the program: the projects that `promtact new` writes, the packages and the viewer's page.
-# Sets embedded to the sources that hold them.
-set(PROMTACT_SKELETON_ROWS "")
-# The files that a template shares with another one.
-set(source_of_rust/scenario.json python/scenario.json)
-set(source_of_javascript/scenario.json python/scenario.json)
-set(source_of_nodejs/scenario.json asyncio/scenario.json)
-foreach(file IN ITEMS CMakeLists.txt README.md cluster.hpp main.cpp protocol.hpp protocol_test.cpp run.hpp
-        scenario.json register/CMakeLists.txt register/README.md register/main.cpp register/register.hpp
-        register/scenario.json
-        python/README.md python/node.py python/scenario.json
-        rust/Cargo.toml rust/README.md rust/scenario.json rust/src/main.rs rust/src/promtact.rs
-        rust/src/promtact/files.rs rust/src/promtact/serve.rs
-        javascript/README.md javascript/node.mjs javascript/promtact_node.mjs javascript/scenario.json
-        asyncio/README.md asyncio/kv.py asyncio/node.py asyncio/promtact_asyncio/__main__.py
-        asyncio/scenario.json
-        nodejs/README.md nodejs/kv.mjs nodejs/node.mjs nodejs/promtact_nodejs/index.mjs
-        nodejs/promtact_nodejs/main.cjs nodejs/promtact_nodejs/package.json nodejs/scenario.json
-        service/CMakeLists.txt service/README.md service/bank.hpp service/chaos.json service/chaos_client.cpp
-        service/main.cpp service/scenario.json service/simulate.cpp service/simulation.hpp service/sweep_test.cpp
-        chaos/README.md chaos/client.py chaos/scenario.json chaos/server.py)
-  set(path "${CMAKE_CURRENT_SOURCE_DIR}/skeleton/${file}.in")
-  if(DEFINED source_of_${file})
-    set(path "${CMAKE_CURRENT_SOURCE_DIR}/skeleton/${source_of_${file}}.in")
-  endif()
-  set(subdirectory "")
-  if(file MATCHES "^[^/]+/(.+)/")
-    set(subdirectory "${CMAKE_MATCH_1}")
-  endif()
-  configure_file("${path}" "skeleton/${file}" COPYONLY) # for the tests
-  file(READ "${path}" text)
-  string(APPEND PROMTACT_SKELETON_ROWS
-         "        SkeletonFile{\"${file}\", R\"promtact(${text})promtact\", \"${subdirectory}\"},\n")
-endforeach()
-set(PROMTACT_PACKAGE_ROWS "")
-set(packages "${CMAKE_CURRENT_SOURCE_DIR}/packages")
-file(GLOB package_files CONFIGURE_DEPENDS RELATIVE "${packages}" packages/python/promtact_*/*.py
-     packages/npm/promtact/package.json packages/npm/promtact/*.cjs packages/npm/promtact/runtime/*.cjs)
+# The Python and npm packages and the viewer's page become part of the program.
+set(rows "")
+set(packages "${PROJECT_SOURCE_DIR}/engine/runtimes")
+file(GLOB package_files CONFIGURE_DEPENDS RELATIVE "${packages}" "${packages}/python/promtact_*/*.py"
+     "${packages}/npm/promtact/package.json" "${packages}/npm/promtact/*.cjs" "${packages}/npm/promtact/runtime/*.cjs")
 foreach(file IN LISTS package_files)
-  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS "${packages}/${file}")
-  file(READ "${packages}/${file}" text)
-  string(APPEND PROMTACT_PACKAGE_ROWS "        PackageFile{\"${file}\", R\"promtact(${text})promtact\"},\n")
+  promtact_read("${packages}/${file}" text)
+  string(APPEND rows "        PackageFile{\"${file}\", R\"promtact(${text})promtact\"},\n")
 endforeach()
-file(READ report/viewer.html PROMTACT_VIEWER_PAGE)
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/viewer/viewer.html")
-set(embedded)
-foreach(pair IN ITEMS skeleton_files:PROMTACT_SKELETON_ROWS package_files:PROMTACT_PACKAGE_ROWS
-        viewer/viewer_page:PROMTACT_VIEWER_PAGE)
-  string(REGEX MATCH "^(.*):(.*)$" pair "${pair}")
-  set(value "${${CMAKE_MATCH_2}}")
-  file(READ "${CMAKE_MATCH_1}.cpp.in" text)
-  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS "${CMAKE_MATCH_1}.cpp.in")
-  string(REPLACE "@${CMAKE_MATCH_2}@" "${value}" text "${text}")
-  file(GENERATE OUTPUT "${CMAKE_CURRENT_BINARY_DIR}/${CMAKE_MATCH_1}.cpp" CONTENT "${text}")
-  list(APPEND embedded "${CMAKE_CURRENT_BINARY_DIR}/${CMAKE_MATCH_1}.cpp")
-endforeach()
+promtact_embed(program/package_files.cpp.in PROMTACT_PACKAGE_ROWS "${rows}")
+promtact_read(report/viewer.html page)
+promtact_embed(report/viewer_page.cpp.in PROMTACT_VIEWER_PAGE "${page}")
+set(embedded "${CMAKE_CURRENT_BINARY_DIR}/package_files.cpp" "${CMAKE_CURRENT_BINARY_DIR}/viewer_page.cpp")
+if(PROMTACT_TESTS) # they run the node of the register template
+  foreach(file IN ITEMS register.hpp scenario.json)
+    configure_file("${PROJECT_SOURCE_DIR}/harness/templates/register/${file}.in" "skeleton/register/${file}" COPYONLY)
+  endforeach()
+endif()
 
-promtact_library(sim_main UNIT engine/sim SOURCES
-  commands/command_common.cpp commands/exhaustive.cpp ../../harness/commands/new.cpp commands/replay.cpp commands/search_text.cpp
-  commands/shrink.cpp shrink/simpler_scenario.cpp commands/simulate.cpp
-  shrink/small_case.cpp shrink/smallest_failure.cpp commands/sweep.cpp commands/sweep_flags.cpp
-  commands/sweep_text.cpp shrink/case_edits.cpp run/check_scenario.cpp run/clients.cpp run/event_log.cpp sweep/guide.cpp determinism/heap_shuffle.cpp
-  run/operations.cpp run/processes.cpp run/recording.cpp report/report.cpp run/run.cpp exhaustive/search.cpp exhaustive/search_bounds.cpp exhaustive/search_file.cpp shrink/shrink.cpp
-  shrink/shrink_near.cpp commands/sim_main.cpp ../../harness/templates/skeleton.cpp run/step_watch.cpp report/story.cpp sweep/strategy.cpp sweep/sweep.cpp sweep/sweep_file.cpp
-  sweep/sweep_worker.cpp determinism/twin.cpp report/viewer.cpp ${embedded}
-  run/aim.cpp commands/captured.cpp commands/regress.cpp commands/shard.cpp node/cluster.cpp node/files.cpp node/host.cpp
-  run/crash.cpp run/crash_handler.cpp run/crash_probe.cpp run/disk_recorder.cpp report/history_report.cpp report/timeline.cpp
-  sweep/coverage.cpp determinism/host_inputs.cpp shrink/liveness_premise.cpp node/invariants.cpp node/fiber.cpp node/read_coverage.cpp
-  node/disk.cpp node/later_answers.cpp node/outcomes.cpp node/progress.cpp sweep/slow_network.cpp run/active_time.cpp
-  sweep/undecided_seeds.cpp
-  supervisor/convergence.cpp supervisor/eventual_workloads.cpp supervisor/members.cpp
-  supervisor/observed.cpp supervisor/operator.cpp supervisor/supervisor.cpp program/own_workload.cpp supervisor/quiet.cpp
-  run/link_order.cpp shrink/request_plan.cpp report/trail.cpp report/relevance.cpp report/suspects.cpp
-  run/call_log.cpp report/model_report.cpp node/calls.cpp run/workloads.cpp run/workloads_json.cpp report/folds.cpp shrink/idle_gaps.cpp
-  commands/sweep_ending.cpp commands/program_arguments.cpp program/child.cpp program/node.cpp program/protocol.cpp
-  program/audit.cpp program/failure_text.cpp program/plain_json.cpp program/run.cpp program/wire.cpp
-  program/audit_cache.cpp commands/build_identity.cpp commands/case_cache.cpp shrink/scaled_scenarios.cpp
-  sweep/failure_groups.cpp report/stall.cpp supervisor/kills.cpp program/packages.cpp program/confinement.cpp
-  program/escapes.cpp node/directory_tree.cpp
-  run/final_reads.cpp sweep/mixed_faults.cpp shrink/needed_faults.cpp node/reports.cpp node/server.cpp
-  program/modules.cpp supervisor/session.cpp
+promtact_library(sim_main UNIT engine/sim SOURCES commands/build_identity.cpp commands/captured.cpp
+  commands/case_cache.cpp commands/command_common.cpp commands/exhaustive.cpp commands/program_arguments.cpp
+  commands/regress.cpp commands/replay.cpp commands/search_text.cpp commands/shard.cpp commands/shrink.cpp
+  commands/sim_main.cpp commands/simulate.cpp commands/sweep.cpp commands/sweep_ending.cpp commands/sweep_flags.cpp
+  commands/sweep_text.cpp determinism/heap_shuffle.cpp determinism/host_inputs.cpp determinism/twin.cpp
+  exhaustive/search.cpp exhaustive/search_bounds.cpp exhaustive/search_file.cpp node/calls.cpp node/cluster.cpp
+  node/directory_tree.cpp node/disk.cpp node/fiber.cpp node/files.cpp node/host.cpp node/invariants.cpp
+  node/later_answers.cpp node/outcomes.cpp node/progress.cpp node/read_coverage.cpp node/reports.cpp node/server.cpp
+  program/audit.cpp program/audit_cache.cpp program/child.cpp program/confinement.cpp program/escapes.cpp
+  program/failure_text.cpp program/modules.cpp program/node.cpp program/own_workload.cpp program/packages.cpp
+  program/plain_json.cpp program/protocol.cpp program/run.cpp program/wire.cpp report/folds.cpp
+  report/history_report.cpp report/model_report.cpp report/relevance.cpp report/report.cpp report/stall.cpp
+  report/story.cpp report/suspects.cpp report/timeline.cpp report/trail.cpp report/viewer.cpp run/active_time.cpp
+  run/aim.cpp run/call_log.cpp run/check_scenario.cpp run/clients.cpp run/crash.cpp run/crash_handler.cpp
+  run/crash_probe.cpp run/disk_recorder.cpp run/event_log.cpp run/final_reads.cpp run/link_order.cpp run/operations.cpp
+  run/processes.cpp run/recording.cpp run/run.cpp run/step_watch.cpp run/workloads.cpp run/workloads_json.cpp
+  shrink/case_edits.cpp shrink/idle_gaps.cpp shrink/liveness_premise.cpp shrink/needed_faults.cpp
+  shrink/request_plan.cpp shrink/scaled_scenarios.cpp shrink/shrink.cpp shrink/shrink_near.cpp
+  shrink/simpler_scenario.cpp shrink/small_case.cpp shrink/smallest_failure.cpp supervisor/convergence.cpp
+  supervisor/eventual_workloads.cpp supervisor/kills.cpp supervisor/members.cpp supervisor/observed.cpp
+  supervisor/operator.cpp supervisor/quiet.cpp supervisor/session.cpp supervisor/supervisor.cpp sweep/coverage.cpp
+  sweep/failure_groups.cpp sweep/guide.cpp sweep/mixed_faults.cpp sweep/slow_network.cpp sweep/strategy.cpp
+  sweep/sweep.cpp sweep/sweep_file.cpp sweep/sweep_worker.cpp sweep/undecided_seeds.cpp ${embedded}
   DEPENDS promtact::cli promtact::consistency promtact::engine promtact::lin promtact::scenario promtact::trace
   PRIVATE fmt::fmt)
 if(TARGET promtact_sim_main)
@@ -101,8 +62,9 @@ if(TARGET promtact_sim_main)
   endif()
   promtact_bench(sim_node FILES node/ring_bench.cpp DEPENDS promtact::sim_main)
 endif()
-promtact_test(sim FILES run/clients_test.cpp sweep/guide_test.cpp run/recording_test.cpp exhaustive/search_commands_test.cpp
-  exhaustive/search_test.cpp shrink/shrink_test.cpp ../../harness/templates/skeleton_test.cpp sweep/strategy_test.cpp determinism/twin_test.cpp
+promtact_test(sim FILES run/clients_test.cpp sweep/guide_test.cpp run/recording_test.cpp
+  exhaustive/search_commands_test.cpp exhaustive/search_test.cpp shrink/shrink_test.cpp sweep/strategy_test.cpp
+  determinism/twin_test.cpp
   DEPENDS promtact::sim_main example_paxos)
 promtact_test(sim KIND slow FILES commands/commands_test.cpp commands/failure_test.cpp sweep/sweep_test.cpp
   DEPENDS promtact::sim_main example_paxos)
@@ -137,17 +99,6 @@ if(PROMTACT_TOOLS AND NOT PROMTACT_SANITIZE)
     promtact_script_test(NodeProgram.${suite} LABELS unit script sim
       COMMAND python3 engine/sim/program/program_test.py "$<TARGET_FILE:promtact>" ${suite})
   endforeach()
-  foreach(language IN ITEMS Rust JavaScript)
-    promtact_script_test(NodeTemplate.${language} LABELS unit script sim TIMEOUT 900
-      COMMAND python3 harness/templates/templates_test.py "$<TARGET_FILE:promtact>"
-              "${CMAKE_CURRENT_BINARY_DIR}/cargo" ${language})
-  endforeach()
-  foreach(runtime IN ITEMS Asyncio NodeJs)
-    promtact_script_test(NodeRuntime.${runtime} LABELS unit script sim TIMEOUT 900
-      COMMAND python3 harness/templates/runtimes_test.py "$<TARGET_FILE:promtact>" ${runtime})
-    promtact_script_test(NodeIsolation.${runtime} LABELS unit script sim TIMEOUT 900
-      COMMAND python3 -B harness/templates/isolation_test.py "$<TARGET_FILE:promtact>" ${runtime})
-  endforeach()
   foreach(suite IN ITEMS Flapping Wedged AddedFaults)
     promtact_script_test(NodeProgram.${suite} LABELS unit script sim TIMEOUT 900
       COMMAND python3 -B engine/sim/program/liveness_test.py "$<TARGET_FILE:promtact>" ${suite})
@@ -177,6 +128,6 @@ if(TARGET promtact_sim_main AND PROMTACT_TESTS)
   add_executable(sim_page_fixture testing/page_fixture.cpp)
   promtact_test_settings(sim_page_fixture)
   promtact_use(PRIVATE sim_page_fixture promtact::sim_main)
-  promtact_script_test(Viewer.PagesWorkInABrowser COMMAND python3 "${CMAKE_CURRENT_SOURCE_DIR}/viewer_test.py"
+  promtact_script_test(Viewer.PagesWorkInABrowser COMMAND python3 "${CMAKE_CURRENT_SOURCE_DIR}/report/viewer_test.py"
                        "$<TARGET_FILE:sim_page_fixture>" LABELS unit sim)
 endif()

@@ -7,8 +7,8 @@
 
 #include <gtest/gtest.h>
 
-#include <promtact/gates/gate.hpp>
 #include <promtact/catalog/host_catalog.hpp>
+#include <promtact/gates/gate.hpp>
 
 #include "test_paths.hpp"
 

@@ -6,8 +6,8 @@
 #include <string>
 #include <unordered_set>
 
-#include <promtact/wal/fault_storage.hpp>
 #include <promtact/crash_harness/crash_harness.hpp>
+#include <promtact/wal/fault_storage.hpp>
 
 namespace promtact::gates {
 namespace {

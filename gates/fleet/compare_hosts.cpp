@@ -9,9 +9,9 @@
 #include <tuple>
 
 #include <promtact/base/text.hpp>
+#include <promtact/cli/word.hpp>
 #include <promtact/fleet/fleet.hpp>
 #include <promtact/gates/format.hpp>
-#include <promtact/cli/word.hpp>
 
 #include "cells_internal.hpp"
 #include "outliers_internal.hpp"

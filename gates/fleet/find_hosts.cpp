@@ -12,8 +12,8 @@
 #include <promtact/base/os/read_file.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/base/text/user_text.hpp>
-#include <promtact/gates/campaign.hpp>
 #include <promtact/fleet/fleet.hpp>
+#include <promtact/gates/campaign.hpp>
 
 namespace promtact::gates {
 namespace fleet_find {

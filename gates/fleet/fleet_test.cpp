@@ -13,8 +13,8 @@
 #include <promtact/base/clock.hpp>
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/os/read_file.hpp>
-#include <promtact/gates/campaign.hpp>
 #include <promtact/fleet/fleet.hpp>
+#include <promtact/gates/campaign.hpp>
 #include <promtact/gates/standing.hpp>
 
 #include "testing/host_results_internal.hpp"

@@ -5,8 +5,8 @@
 #include <set>
 #include <system_error>
 
-#include <promtact/base/text/markup.hpp>
 #include <promtact/base/text.hpp>
+#include <promtact/base/text/markup.hpp>
 
 #include "cells_internal.hpp"
 

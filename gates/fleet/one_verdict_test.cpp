@@ -7,9 +7,9 @@
 #include <gmock/gmock.h>
 
 #include <promtact/base/clock.hpp>
+#include <promtact/fleet/fleet.hpp>
 #include <promtact/gates/accepted.hpp>
 #include <promtact/gates/evidence.hpp>
-#include <promtact/fleet/fleet.hpp>
 #include <promtact/gates/standing.hpp>
 #include <promtact/gates/storage_stack.hpp>
 

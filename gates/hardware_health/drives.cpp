@@ -8,8 +8,8 @@
 #include <unistd.h>
 
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/json_reader.hpp>
 #include <promtact/base/host/kernel_text.hpp>
+#include <promtact/base/json_reader.hpp>
 #include <promtact/base/os/process.hpp>
 
 #include "hardware_health/drives_internal.hpp"

@@ -10,9 +10,9 @@
 
 #include "hardware_health/links_internal.hpp"
 #include "host_health/rules_internal.hpp"
-#include "watch/gate_trace_internal.hpp"
 #include "support/storage/checklist_internal.hpp"
 #include "support/storage/direct_target_internal.hpp"
+#include "watch/gate_trace_internal.hpp"
 
 namespace promtact::gates {
 namespace host_health {

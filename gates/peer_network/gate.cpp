@@ -15,8 +15,8 @@
 
 #include "hardware_health/links_internal.hpp"
 #include "path_internal.hpp"
-#include "support/peer/session_internal.hpp"
 #include "reach_internal.hpp"
+#include "support/peer/session_internal.hpp"
 
 namespace promtact::gates::peer_network {
 namespace {

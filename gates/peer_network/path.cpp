@@ -18,8 +18,8 @@
 #include "exchanges_internal.hpp"
 #include "heartbeats_internal.hpp"
 #include "path_internal.hpp"
-#include "support/peer/pattern_internal.hpp"
 #include "prober_internal.hpp"
+#include "support/peer/pattern_internal.hpp"
 
 namespace promtact::gates::peer_network {
 namespace {

@@ -6,8 +6,8 @@
 
 #include <promtact/base/durations.hpp>
 
-#include "support/peer/pattern_internal.hpp"
 #include "prober_internal.hpp"
+#include "support/peer/pattern_internal.hpp"
 
 namespace promtact::gates::peer_network {
 

@@ -6,8 +6,8 @@
 #include <arpa/inet.h>
 #include <netinet/in.h>
 
-#include "support/peer/socket_internal.hpp"
 #include "reach_internal.hpp"
+#include "support/peer/socket_internal.hpp"
 
 namespace promtact::gates::peer_network {
 namespace {

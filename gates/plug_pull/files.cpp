@@ -12,8 +12,8 @@
 #include <promtact/base/bytes.hpp>
 #include <promtact/base/choice.h>
 #include <promtact/base/crc32c.hpp>
-#include <promtact/base/storage/directory_lock.hpp>
 #include <promtact/base/os/read_file.hpp>
+#include <promtact/base/storage/directory_lock.hpp>
 #include <promtact/gates/storage_stack.hpp>
 
 #include "files_internal.hpp"

@@ -8,8 +8,8 @@
 #include <unistd.h>
 
 #include <promtact/base/atomic_file.hpp>
-#include <promtact/base/storage/directory_lock.hpp>
 #include <promtact/base/durations.hpp>
+#include <promtact/base/storage/directory_lock.hpp>
 #include <promtact/base/storage/scratch_file.hpp>
 #include <promtact/catalog/plug_pull.hpp>
 #include <promtact/gates/storage_stack.hpp>

@@ -19,7 +19,7 @@ namespace promtact::gates {
 namespace power_cut {
 namespace {
 
-using powercut::FileSystem;
+using block::FileSystem;
 
 constexpr std::string_view qualified[] = {"base", "uring", "wal", "raft", "verification"};
 constexpr std::string_view required[] = {"uring_probe"};
@@ -55,8 +55,8 @@ std::vector<Subject> subjects_of(const GateContext& context, NodeOperations& nod
 }
 
 Result<void> preflight(const GateOptions&) {
-    Result<void> first = powercut::check_host(FileSystem::ext4);
-    const auto usable = [](FileSystem kind) { return powercut::check_host(kind).has_value(); };
+    Result<void> first = block::check_host(FileSystem::ext4);
+    const auto usable = [](FileSystem kind) { return block::check_host(kind).has_value(); };
     if (std::ranges::none_of(file_systems, usable)) return first;
     if (process::find_program(cluster::server_program())) return {};
     return Error{Errc::unsupported, 0, "the promtact program is not in PATH"};
@@ -157,16 +157,16 @@ Result<GateReport> run_power_cut(const GateContext& context) {
     const std::filesystem::path& parent = context.options().directory;
     PROMTACT_TRY_ASSIGN(const auto scratch, TempDirectory::create(parent.empty() ? "." : parent));
     const std::vector<UniqueFd> disks = hold_mounted_disks();
-    PROMTACT_TRY(powercut::isolate_mounts());
+    PROMTACT_TRY(block::isolate_mounts());
     const ScopedSysCalls calls(context.sabotaged() ? power_cut::calls_without_syncs() : sys());
     power_cut::NodeOperations node(scratch.path());
     std::vector<power_cut::Subject> subjects = power_cut::subjects_of(context, node);
 
     GateReport report{.verdict = Verdict::pass};
     std::string covered;
-    for (const powercut::FileSystem kind : power_cut::file_systems) {
+    for (const block::FileSystem kind : power_cut::file_systems) {
         const std::string name(to_string(kind));
-        if (const Result<void> usable = powercut::check_host(kind); !usable) {
+        if (const Result<void> usable = block::check_host(kind); !usable) {
             report.notes.push_back(name + " was not covered: " + usable.error().context);
             continue;
         }

@@ -30,8 +30,8 @@ namespace promtact::gates::power_cut {
 namespace gate_test {
 
 using Path = std::filesystem::path;
-using powercut::FileSystem;
-using powercut::Keep;
+using block::FileSystem;
+using block::Keep;
 using ::testing::ContainsRegex;
 using ::testing::HasSubstr;
 
@@ -51,7 +51,7 @@ class PowerCutGate : public ::testing::Test {
         cluster::server_program() = test_build_path("bin/promtact");
         if (const auto usable = power_cut_info.preflight({}); !usable)
             GTEST_SKIP() << usable.error().context;
-        if (const auto usable = powercut::check_host(FileSystem::ext4_nojournal); !usable)
+        if (const auto usable = block::check_host(FileSystem::ext4_nojournal); !usable)
             GTEST_SKIP() << usable.error().context;
     }
 
@@ -128,7 +128,7 @@ TEST_F(PowerCutGate, CutsThatMeetNothingAreVacuous) {
 
 // XFS sends many flushes that have nothing to write, and a short run could meet only those.
 TEST_F(PowerCutGate, AShortRunFindsUnflushedDataWithAnySeed) {
-    if (const auto usable = powercut::check_host(FileSystem::xfs); !usable)
+    if (const auto usable = block::check_host(FileSystem::xfs); !usable)
         GTEST_SKIP() << usable.error().context;
     Rig rig(scratch_.path(), FileSystem::xfs, seed());
     for (int run = 0; run < 24; ++run) {

@@ -17,8 +17,8 @@
 namespace promtact::gates::power_cut {
 namespace {
 
-using powercut::Keep;
-using powercut::Trigger;
+using block::Keep;
+using block::Trigger;
 
 constexpr std::uint64_t inodes_per_block = 16; // on ext4
 
@@ -79,7 +79,7 @@ std::string Tally::vacuity() const {
     return "";
 }
 
-Rig::Rig(std::filesystem::path scratch, powercut::FileSystem kind, std::uint64_t seed)
+Rig::Rig(std::filesystem::path scratch, block::FileSystem kind, std::uint64_t seed)
     : scratch_(std::move(scratch)), kind_(kind), seed_(seed) {
     volumes_.reserve(disks);
 }
@@ -97,7 +97,7 @@ std::uint64_t Rig::draw(std::uint64_t bound) {
 Result<std::filesystem::path> Rig::fresh_directory(std::uint64_t neighbours, std::size_t index) {
     PROMTACT_ASSERT(index < disks);
     while (volumes_.size() <= index) {
-        auto made = powercut::Volume::create(
+        auto made = block::Volume::create(
             {.mount_point = scratch_ / ("disk-" + std::to_string(volumes_.size() + 1)),
              .file_system = kind_,
              .size_bytes = std::uint64_t{320} << 20});
@@ -127,11 +127,11 @@ Result<void> Rig::sync(std::size_t index) {
 }
 
 Result<void> Rig::reboot(std::optional<Keep> keep, std::size_t count) {
-    powercut::Cut all;
+    block::Cut all;
     for (std::size_t index = 0; index < count; ++index) {
-        Keep kept = keep.value_or(powercut::draw_keep(draw(UINT64_MAX)));
+        Keep kept = keep.value_or(block::draw_keep(draw(UINT64_MAX)));
         // Without a journal, a torn directory block can lose any name in it, however old.
-        if (kind_ == powercut::FileSystem::ext4_nojournal && kept == Keep::sectors_512)
+        if (kind_ == block::FileSystem::ext4_nojournal && kept == Keep::sectors_512)
             kept = Keep::sectors_4096;
         const auto cut = disk(index).power_on(kept, draw(UINT64_MAX));
         if (!cut) return fail(cut.error());

@@ -16,8 +16,8 @@
 #include <string>
 #include <vector>
 
-#include <promtact/base/result.hpp>
 #include <promtact/base/os/sys.hpp>
+#include <promtact/base/result.hpp>
 #include <promtact/block/volume.hpp>
 
 namespace promtact::gates::power_cut {
@@ -41,10 +41,10 @@ class Rig {
     static constexpr std::size_t disks = 3;
 
     /// Lifetime: `scratch` outlives the rig.
-    Rig(std::filesystem::path scratch, powercut::FileSystem kind, std::uint64_t seed);
+    Rig(std::filesystem::path scratch, block::FileSystem kind, std::uint64_t seed);
 
     /// Requires: fresh_directory() has succeeded for this disk
-    powercut::Volume& disk(std::size_t index = 0) { return volumes_[index]; }
+    block::Volume& disk(std::size_t index = 0) { return volumes_[index]; }
     [[nodiscard]] bool powered() const noexcept { return volumes_.front().powered(); }
     [[nodiscard]] const std::filesystem::path& scratch() const noexcept { return scratch_; }
     /// The next seeded number below `bound`.
@@ -57,7 +57,7 @@ class Rig {
     Result<void> sync(std::size_t index = 0);
     /// Cuts the power of the first `count` disks if it is still on, and mounts them again.
     /// Without `keep`, the surviving writes are drawn for each disk.
-    Result<void> reboot(std::optional<powercut::Keep> keep, std::size_t count = 1);
+    Result<void> reboot(std::optional<block::Keep> keep, std::size_t count = 1);
 
     /// Set once the rig itself has failed, which says nothing about the subject.
     [[nodiscard]] const std::optional<Error>& broken() const noexcept { return broken_; }
@@ -68,10 +68,10 @@ class Rig {
     Error fail(Error error);
 
     std::filesystem::path scratch_;
-    powercut::FileSystem kind_;
+    block::FileSystem kind_;
     std::uint64_t seed_;
     std::uint64_t draws_ = 0;
-    std::vector<powercut::Volume> volumes_{};
+    std::vector<block::Volume> volumes_{};
     std::optional<Error> broken_{};
 };
 
@@ -93,7 +93,7 @@ class Workload {
 
 /// A cut under load, at one of the next writes or flushes. That of boot 1 waits for unflushed data,
 /// so that even the shortest run is not vacuous by chance.
-powercut::Trigger draw_trigger(Rig& rig, std::uint64_t boot, std::uint64_t count_max, bool hold);
+block::Trigger draw_trigger(Rig& rig, std::uint64_t boot, std::uint64_t count_max, bool hold);
 
 /// Cuts in turn during creation or recovery, at a drawn write or flush, and just after an
 /// acknowledgement.
@@ -112,7 +112,7 @@ struct Operation {
 struct OperationCut {
     std::uint64_t flush = 0; // cut inside this flush; 0: after the operation has returned
     std::uint64_t neighbours = 0;
-    std::optional<powercut::Keep> keep{};
+    std::optional<block::Keep> keep{};
 };
 
 /// Runs the operation in a fresh directory, cuts and checks. Returns how many flushes it made.

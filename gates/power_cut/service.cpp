@@ -60,7 +60,7 @@ class ServiceRun {
 
     Result<void> run_until_cut(std::uint64_t boot) {
         PROMTACT_TRY(open(boot));
-        powercut::Volume& first = rig_.disk(rig_.draw(Rig::disks));
+        block::Volume& first = rig_.disk(rig_.draw(Rig::disks));
         if (boot % 3 == 0) {
             first.arm({.count = 1 + rig_.draw(boot == 0 ? 40 : 4)});
             for (const wire::NodeConfig& node : local_->file().nodes)
@@ -97,7 +97,7 @@ class ServiceRun {
             rig_.disk(disk).release();
         PROMTACT_TRY(local_->kill(nodes));
         return rig_.reboot(
-            ignore_flushes_ ? std::optional(powercut::Keep::nothing) : std::nullopt, Rig::disks);
+            ignore_flushes_ ? std::optional(block::Keep::nothing) : std::nullopt, Rig::disks);
     }
 
     // All three must return: the other two would hide a node that has lost its data.

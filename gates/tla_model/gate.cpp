@@ -16,7 +16,7 @@ namespace {
 constexpr std::string_view tla_model_qualified[] = {"raft", "verification"};
 
 Result<void> tla_model_preflight(const GateOptions&) {
-    PROMTACT_TRY(model::find_tlc());
+    PROMTACT_TRY(tla::find_tlc());
     // The JVM's own threads, and a TLC worker and a garbage collector for each CPU.
     return require_tasks(32 + 2 * default_jobs());
 }
@@ -42,19 +42,19 @@ const GateInfo tla_model_info{
     .descriptors = 256};
 
 Result<GateReport> run_tla_model(const GateContext& context) {
-    PROMTACT_TRY_ASSIGN(const model::Tlc tlc, model::find_tlc());
-    model::Specification files = model::builtin_specification();
+    PROMTACT_TRY_ASSIGN(const tla::Tlc tlc, tla::find_tlc());
+    tla::Specification files = tla::builtin_specification();
     if (context.sabotaged()) files.at("models/smoke.cfg") += "CONSTANT LogOk <- Always2\n";
-    PROMTACT_TRY_ASSIGN(const auto checks, model::select_checks(files, "smoke,traces"));
-    const model::RunOptions options{
+    PROMTACT_TRY_ASSIGN(const auto checks, tla::select_checks(files, "smoke,traces"));
+    const tla::RunOptions options{
         .seed = context.options().seed,
         .runs = context.quick() ? 20U : 200U,
         .scratch = context.options().directory};
     GateReport report;
     report.parameters = {{"jar_sha256", tlc.jar_sha256}, {"runs", options.runs}};
-    for (const model::Check& check : checks) {
+    for (const tla::Check& check : checks) {
         context.step(check.name);
-        PROMTACT_TRY_ASSIGN(const auto outcome, model::run_check(tlc, files, check, options));
+        PROMTACT_TRY_ASSIGN(const auto outcome, tla::run_check(tlc, files, check, options));
         report.parameters.push_back({check.name + "_sha256", outcome.specification_sha256});
         report.measurements.push_back(
             count_measurement(check.name + "_states", "distinct states", outcome.report.distinct));

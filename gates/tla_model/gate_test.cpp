@@ -14,7 +14,7 @@ namespace promtact::gates {
 namespace {
 
 TEST(TlaModelGate, PassesAndItsControlFails) {
-    if (const auto tlc = model::find_tlc(); !tlc) GTEST_SKIP() << tlc.error().context;
+    if (const auto tlc = tla::find_tlc(); !tlc) GTEST_SKIP() << tlc.error().context;
     const GateReport report = testing_gates::run_body(&run_tla_model).value();
     EXPECT_EQ(report.verdict, Verdict::pass) << report.reason;
     const GateReport control = testing_gates::run_body(&run_tla_model, true).value();

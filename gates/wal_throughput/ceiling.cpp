@@ -11,8 +11,8 @@
 #include <sys/uio.h>
 
 #include <promtact/base/assert.hpp>
-#include <promtact/base/host/block_device.hpp>
 #include <promtact/base/clock.hpp>
+#include <promtact/base/host/block_device.hpp>
 #include <promtact/base/os/huge_pages.hpp>
 
 #include "wal_throughput/ceiling_internal.hpp"

@@ -2,9 +2,9 @@
 // Copyright the Promtact authors
 #include <algorithm>
 
-#include <promtact/base/text/chart_axis.hpp>
 #include <promtact/base/clock.hpp>
 #include <promtact/base/durations.hpp>
+#include <promtact/base/text/chart_axis.hpp>
 #include <promtact/base/text/markup.hpp>
 #include <promtact/gates/format.hpp>
 

@@ -5,8 +5,8 @@
 
 #include <gtest/gtest.h>
 
-#include <promtact/base/text/base64.hpp>
 #include <promtact/base/text.hpp>
+#include <promtact/base/text/base64.hpp>
 
 #include "http_probe_internal.hpp"
 #include "outages_internal.hpp"

@@ -17,10 +17,10 @@
 #include <promtact/http/client.hpp>
 
 #include "http_probe_internal.hpp"
-#include "support/peer/socket_internal.hpp"
 #include "probe_account_internal.hpp"
 #include "prober_internal.hpp"
 #include "selection_internal.hpp"
+#include "support/peer/socket_internal.hpp"
 
 namespace promtact::gates::stalls {
 namespace {

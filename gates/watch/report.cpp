@@ -3,8 +3,8 @@
 #include <sys/wait.h>
 
 #include <promtact/base/clock.hpp>
-#include <promtact/base/text/json_writer.hpp>
 #include <promtact/base/text.hpp>
+#include <promtact/base/text/json_writer.hpp>
 #include <promtact/gates/format.hpp>
 #include <promtact/gates/text_table.hpp>
 

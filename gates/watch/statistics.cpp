@@ -8,8 +8,8 @@
 #include <promtact/base/host/block_counters.hpp>
 #include <promtact/base/host/control_groups.hpp>
 #include <promtact/base/host/kernel_text.hpp>
-#include <promtact/base/os/list_directory.hpp>
 #include <promtact/base/host/procfs.hpp>
+#include <promtact/base/os/list_directory.hpp>
 
 #include "statistics_internal.hpp"
 

@@ -11,9 +11,9 @@
 
 #include <promtact/base/clock.hpp>
 #include <promtact/base/text.hpp>
+#include <promtact/cli/word.hpp>
 #include <promtact/gates/format.hpp>
 #include <promtact/watch/watch.hpp>
-#include <promtact/cli/word.hpp>
 
 #include "metrics_server_internal.hpp"
 #include "observer_internal.hpp"

@@ -2,19 +2,17 @@
 # Copyright the Promtact authors
 #
 # The measuring engine of `bench` and `wal bench`.
-promtact_library(harness_bench
-  UNIT base/cli
-  SOURCES commit_path.cpp fio.cpp job.cpp ladder.cpp peer.cpp picture.cpp
-          report.cpp statistics.cpp store_peer.cpp wal_comparison.cpp wal_loop_run.cpp wal_recovery.cpp
-          wal_bare.cpp wal_report.cpp wal_run.cpp
-          service/comparison.cpp service/etcd_service.cpp service/load.cpp service/promtact_service.cpp
-          service/report.cpp
+promtact_library(bench
+  UNIT harness/bench
+  SOURCES commit_path.cpp fio.cpp job.cpp ladder.cpp peer.cpp picture.cpp report.cpp statistics.cpp store_peer.cpp
+    wal_bare.cpp wal_comparison.cpp wal_loop_run.cpp wal_recovery.cpp wal_report.cpp wal_run.cpp service/comparison.cpp
+    service/etcd_service.cpp service/load.cpp service/promtact_service.cpp service/report.cpp
   DEPENDS promtact::base promtact::gates promtact::uring promtact::wal_uring promtact::cluster
   PRIVATE promtact::cli fmt::fmt ${CMAKE_DL_LIBS})
-target_include_directories(promtact_harness_bench PUBLIC "$<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/harness>")
+target_include_directories(promtact_bench PUBLIC "$<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/harness>")
 promtact_test(harness_bench
   FILES fio_test.cpp peer_test.cpp report_test.cpp statistics_test.cpp
         store_peer_test.cpp wal_report_test.cpp service_report_test.cpp
-  DEPENDS promtact::harness_bench)
+  DEPENDS promtact::bench)
 promtact_test(harness_bench KIND kernel FILES job_kernel_test.cpp wal_bare_kernel_test.cpp wal_recovery_kernel_test.cpp
-              DEPENDS promtact::harness_bench)
+              DEPENDS promtact::bench)

@@ -8,9 +8,9 @@
 
 #include <fcntl.h>
 
-#include <promtact/base/os/huge_pages.hpp>
 #include <promtact/base/json_reader.hpp>
 #include <promtact/base/numbers.hpp>
+#include <promtact/base/os/huge_pages.hpp>
 #include <promtact/base/os/process.hpp>
 
 #include "bench/statistics.hpp"

@@ -12,8 +12,8 @@
 #include <string>
 #include <string_view>
 
-#include <promtact/base/host/disk_watch.hpp>
 #include <promtact/base/histogram.hpp>
+#include <promtact/base/host/disk_watch.hpp>
 #include <promtact/base/result.hpp>
 #include <promtact/gates/synced_file.hpp>
 #include <promtact/uring/ring.hpp>

@@ -7,9 +7,9 @@
 
 #include <gtest/gtest.h>
 
+#include <promtact/base/error_text.hpp>
 #include <promtact/base/host/block_device.hpp>
 #include <promtact/base/host/disk_watch.hpp>
-#include <promtact/base/error_text.hpp>
 
 #include "bench/fio.hpp"
 #include "bench/ladder.hpp"

@@ -6,11 +6,11 @@
 
 #include <gtest/gtest.h>
 
-#include <promtact/base/host/block_device.hpp>
 #include <promtact/base/bytes.hpp>
 #include <promtact/base/crc32c.hpp>
-#include <promtact/base/host/disk_watch.hpp>
 #include <promtact/base/error_text.hpp>
+#include <promtact/base/host/block_device.hpp>
+#include <promtact/base/host/disk_watch.hpp>
 
 #include "bench/wal_bare.hpp"
 #include "temporary_directory.hpp"

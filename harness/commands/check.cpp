@@ -23,12 +23,12 @@
 #include <promtact/base/durations.hpp>
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/unique_fd.hpp>
-#include <promtact/consistency/isolation.hpp>
 #include <promtact/cli/conclusion.hpp>
 #include <promtact/cli/fail.hpp>
 #include <promtact/cli/flags.hpp>
 #include <promtact/cli/long_run.hpp>
 #include <promtact/cli/outputs.hpp>
+#include <promtact/consistency/isolation.hpp>
 #include <promtact/history/read.hpp>
 #include <promtact/history/workload.hpp>
 

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// new: a project to begin with.
+// `promtact new`: writes a project from a template.
+#include "new.hpp"
+
 #include <algorithm>
 #include <array>
 #include <filesystem>
@@ -11,16 +13,15 @@
 #include <promtact/base/os/list_directory.hpp>
 #include <promtact/base/os/process.hpp>
 #include <promtact/base/text/shell_word.hpp>
+#include <promtact/cli/fail.hpp>
+#include <promtact/cli/flags.hpp>
 #include <promtact/templates/skeleton.hpp>
 
-#include "../engine/sim/commands/command_common_internal.hpp"
-
-namespace promtact::sim {
+namespace promtact::harness {
 namespace {
 
 struct ProjectTemplate {
-    std::string_view name{};
-    std::string_view folder{}; // below skeleton/; engine/sim/CMakeLists.txt lists its files
+    std::string_view name{}; // its folder in harness/templates
     std::string_view help{};
     std::string_view next{}; // commands to run in the new directory
 };
@@ -41,33 +42,31 @@ std::string configure_step() {
 }
 
 constexpr std::array project_templates{
+    ProjectTemplate{"register", "a C++ node with handlers, files and clients", cmake_steps},
     ProjectTemplate{
-        "register", "register", "a C++ node with handlers, files and clients", cmake_steps},
-    ProjectTemplate{
-        "python", "python", "the same in Python, without a compiler",
+        "python", "the same in Python, without a compiler",
         "  promtact sweep -c scenario.json --runs 50 -- python3 node.py\n"},
     ProjectTemplate{
-        "rust", "rust", "in Rust",
+        "rust", "in Rust",
         "  cargo build\n  promtact sweep -c scenario.json --runs 50 -- target/debug/node\n"},
     ProjectTemplate{
-        "javascript", "javascript", "in JavaScript",
+        "javascript", "in JavaScript",
         "  promtact sweep -c scenario.json --runs 50 -- node node.mjs\n"},
     ProjectTemplate{
-        "asyncio", "asyncio", "Python code with its own sockets and timers",
+        "asyncio", "Python code with its own sockets and timers",
         "  promtact sweep -c scenario.json --runs 20 -- python3 promtact_asyncio node.py\n"},
     ProjectTemplate{
-        "nodejs", "nodejs", "the same for Node.js",
+        "nodejs", "the same for Node.js",
         "  promtact sweep -c scenario.json --runs 20 -- node promtact_nodejs node.mjs\n"},
     ProjectTemplate{
-        "service", "service", "your C++ state machine, replicated by the Raft service",
-        cmake_steps},
-    ProjectTemplate{"cluster", "", "a low-level C++ adapter, for exhaustive search", cmake_steps},
+        "service", "your C++ state machine, replicated by the Raft service", cmake_steps},
+    ProjectTemplate{"cluster", "a low-level C++ adapter, for exhaustive search", cmake_steps},
     ProjectTemplate{
-        "chaos", "chaos", "a scenario and a Python client for a real cluster",
+        "chaos", "a scenario and a Python client for a real cluster",
         "  promtact chaos -c scenario.json --yes-really --sudo --out out\n"},
 };
 
-void add_template_flag(harness::FlagSet& set, std::string& kind) {
+void add_template_flag(FlagSet& set, std::string& kind) {
     std::vector<std::string> names;
     std::string help;
     for (const ProjectTemplate& one : project_templates) {
@@ -79,19 +78,18 @@ void add_template_flag(harness::FlagSet& set, std::string& kind) {
 
 } // namespace
 
-int run_new(const Tool& tool, std::span<const std::string> arguments) {
+int run_new(std::span<const std::string> arguments) {
     std::vector<std::string> directories;
     std::string name;
     std::string kind = "register";
-    harness::FlagSet set(
-        tool.program + " new", "Creates a project, by default a replicated register in C++.");
+    FlagSet set("promtact new", "Creates a project, by default a replicated register in C++.");
     set.positionals("directory", directories, 1, 1, "a new or empty directory");
     set.text("name=NAME", name, "project name; default: the directory's name");
     add_template_flag(set, kind);
-    set.footer(footer(
-        tool, {"new abd", "new ../quorum-test --name quorum --template python"},
-        "  0  created\n  1  a file could not be written\n"
-        "  2  usage, a bad name, or a directory that is not empty\n"));
+    set.footer("examples:\n  promtact new abd\n  promtact new ../quorum-test --name quorum "
+               "--template python\n"
+               "\nexit codes:\n  0  created\n  1  a file could not be written\n"
+               "  2  usage, a bad name, or a directory that is not empty\n");
     if (const auto exit = set.parse(arguments)) return *exit;
     const std::filesystem::path directory = directories.front();
     if (name.empty()) {
@@ -99,11 +97,11 @@ int run_new(const Tool& tool, std::span<const std::string> arguments) {
         name = (whole.has_filename() ? whole : whole.parent_path()).filename().string();
     }
     const auto chosen = std::ranges::find(project_templates, kind, &ProjectTemplate::name);
-    const auto written = write_skeleton(directory, name, skeleton_files(chosen->folder));
+    const auto written = sim::write_skeleton(directory, name, sim::skeleton_files(kind));
     if (!written) {
         const Errc code = written.error().code;
-        static_cast<void>(refuse(tool, written.error()));
-        return code == Errc::invalid_argument || code == Errc::exists ? exit_usage : 1;
+        const bool usage = code == Errc::invalid_argument || code == Errc::exists;
+        return fail("new", written.error(), usage ? 2 : 1);
     }
     std::string text;
     for (const std::filesystem::path& path : *written)
@@ -115,4 +113,4 @@ int run_new(const Tool& tool, std::span<const std::string> arguments) {
     return 0;
 }
 
-} // namespace promtact::sim
+} // namespace promtact::harness

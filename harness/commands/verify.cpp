@@ -45,52 +45,52 @@ struct VerifyRequest {
     bool quiet = false;
     bool list = false;
     bool counterexample = false;
-    model::RunOptions run{};
+    tla::RunOptions run{};
 
-    [[nodiscard]] std::filesystem::path record_path(const model::Check& check) const {
+    [[nodiscard]] std::filesystem::path record_path(const tla::Check& check) const {
         return record.empty() ? "" : record + '/' + check.name + ".json";
     }
 };
 
 Result<int> verify_checks(
-    const VerifyRequest& request, const model::Specification& files,
-    const std::vector<model::Check>& checks) {
-    PROMTACT_TRY_ASSIGN(const model::Tlc tlc, model::find_tlc(request.jar));
+    const VerifyRequest& request, const tla::Specification& files,
+    const std::vector<tla::Check>& checks) {
+    PROMTACT_TRY_ASSIGN(const tla::Tlc tlc, tla::find_tlc(request.jar));
     std::error_code failed;
     if (!request.record.empty()) std::filesystem::create_directories(request.record, failed);
     if (failed) return Error::from_errno(failed.value(), request.record);
-    for (const model::Check& check : checks) {
-        PROMTACT_TRY(model::check_available(tlc, check));
+    for (const tla::Check& check : checks) {
+        PROMTACT_TRY(tla::check_available(tlc, check));
         PROMTACT_TRY(may_write({{request.record_path(check), "promtact.verify/"}}));
     }
     const InterruptGuard interrupts;
-    std::vector<model::Outcome> outcomes;
-    for (const model::Check& check : checks) {
+    std::vector<tla::Outcome> outcomes;
+    for (const tla::Check& check : checks) {
         const auto label =
             fmt::format("[{}/{}] {}", outcomes.size() + 1, checks.size(), check.name);
-        model::RunOptions options = request.run;
+        tla::RunOptions options = request.run;
         options.cancelled = &InterruptGuard::seen;
         options.on_progress = [&](std::string_view line) {
             if (!request.quiet) std::fputs(fmt::format("{}: {}\n", label, line).c_str(), stderr);
         };
         options.on_progress(check.summary);
-        const auto result = model::run_check(tlc, files, check, options);
+        const auto result = tla::run_check(tlc, files, check, options);
         if (!result) {
             Error error = result.error();
             error.context = check.name + ": " + error.context;
             return error;
         }
-        const model::Outcome& outcome = outcomes.emplace_back(*result);
+        const tla::Outcome& outcome = outcomes.emplace_back(*result);
         if (request.counterexample || (!outcome.passed() && !request.quiet))
             std::fputs(outcome.report.counterexample.c_str(), stderr);
-        if (!request.json) std::fputs(model::report_text(outcome).c_str(), stdout);
+        if (!request.json) std::fputs(tla::report_text(outcome).c_str(), stdout);
         std::fflush(stdout);
         if (request.record.empty()) continue;
-        const std::string record = model::report_json({&outcome, 1}, tlc, options);
+        const std::string record = tla::report_json({&outcome, 1}, tlc, options);
         PROMTACT_TRY(write_output(request.record_path(check), record));
     }
-    if (request.json) std::fputs(model::report_json(outcomes, tlc, request.run).c_str(), stdout);
-    return std::ranges::all_of(outcomes, &model::Outcome::passed) ? 0 : 1;
+    if (request.json) std::fputs(tla::report_json(outcomes, tlc, request.run).c_str(), stdout);
+    return std::ranges::all_of(outcomes, &tla::Outcome::passed) ? 0 : 1;
 }
 
 Result<int> verify_request(VerifyRequest& request) {
@@ -98,14 +98,14 @@ Result<int> verify_request(VerifyRequest& request) {
     if (!timeout) return Error{Errc::invalid_argument, 0, "--timeout: " + timeout.error().context};
     if (timeout->count() == 0) return Error{Errc::invalid_argument, 0, "--timeout must be above 0"};
     request.run.timeout = std::chrono::ceil<std::chrono::milliseconds>(*timeout);
-    model::Specification files = model::builtin_specification();
+    tla::Specification files = tla::builtin_specification();
     if (!request.spec.empty()) {
-        PROMTACT_TRY_ASSIGN(files, model::load_specification(request.spec));
+        PROMTACT_TRY_ASSIGN(files, tla::load_specification(request.spec));
     }
-    PROMTACT_TRY_ASSIGN(const auto checks, model::select_checks(files, request.models));
+    PROMTACT_TRY_ASSIGN(const auto checks, tla::select_checks(files, request.models));
     if (!request.list) return verify_checks(request, files, checks);
     if (request.json) return Error{Errc::invalid_argument, 0, "give --list or --json, not both"};
-    for (const model::Check& check : checks) {
+    for (const tla::Check& check : checks) {
         const std::string row =
             fmt::format("{:<12} {:<23} {}\n", to_string(check.group), check.name, check.summary);
         std::fputs(row.c_str(), stdout);

@@ -50,7 +50,7 @@ endif()
 # The trace exporter over the mutated core. These objects define every symbol of promtact::raft, so the linker takes
 # nothing from that library.
 list(FILTER generated INCLUDE REGEX "/(raft_core_[^/]*|mutants[.]cpp)$")
-promtact_executable(raft_mutant_traces SOURCES traces_main.cpp ${generated} DEPENDS promtact::model promtact::raft)
+promtact_executable(raft_mutant_traces SOURCES traces_main.cpp ${generated} DEPENDS promtact::tla promtact::raft)
 set_target_properties(raft_mutant_traces PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/bin")
 if(PROMTACT_SANITIZE OR NOT PROMTACT_INSTALL) # otherwise it is installed, for `promtact verify --model all`
   set_target_properties(raft_mutant_traces PROPERTIES EXCLUDE_FROM_ALL TRUE)

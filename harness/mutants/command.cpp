@@ -11,11 +11,11 @@
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/host/job_limits.hpp>
 #include <promtact/base/numbers.hpp>
-#include <promtact/gates/host_facts.hpp>
 #include <promtact/cli/fail.hpp>
 #include <promtact/cli/flags.hpp>
 #include <promtact/cli/long_run.hpp>
 #include <promtact/cli/outputs.hpp>
+#include <promtact/gates/host_facts.hpp>
 #include <promtact/scenario/read_scenario.hpp>
 #include <promtact/sim/check_scenario.hpp>
 

@@ -26,7 +26,7 @@ int main(int argc, char** argv) {
         return 2;
     }
     mutants::choose(static_cast<unsigned>(mutant - all.begin()) + 1);
-    const auto traces = promtact::model::export_traces(*seed, *runs);
+    const auto traces = promtact::tla::export_traces(*seed, *runs);
     if (!traces) {
         std::fprintf(stderr, "%s\n", traces.error().context.c_str());
         return 1;

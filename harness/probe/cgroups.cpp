@@ -8,8 +8,8 @@
 
 #include <fmt/format.h>
 
-#include <promtact/base/host/control_groups.hpp>
 #include <promtact/base/error_text.hpp>
+#include <promtact/base/host/control_groups.hpp>
 #include <promtact/base/host/kernel_text.hpp>
 #include <promtact/base/numbers.hpp>
 

@@ -4,8 +4,8 @@
 // Network abilities, found by using them between two namespaces that end with this function.
 #include <fmt/format.h>
 
-#include <promtact/base/os/capability_advice.hpp>
 #include <promtact/base/error_text.hpp>
+#include <promtact/base/os/capability_advice.hpp>
 #include <promtact/gates/host_facts.hpp>
 #include <promtact/netns/link.hpp>
 #include <promtact/netns/namespace.hpp>

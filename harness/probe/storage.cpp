@@ -10,8 +10,8 @@
 
 #include <fmt/format.h>
 
-#include <promtact/base/host/block_device.hpp>
 #include <promtact/base/error_text.hpp>
+#include <promtact/base/host/block_device.hpp>
 #include <promtact/base/numbers.hpp>
 #include <promtact/base/storage/scratch_file.hpp>
 #include <promtact/gates/storage_stack.hpp>

@@ -20,8 +20,8 @@
 #include <promtact/base/os/log_queue.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/catalog/bulk_io.hpp>
-#include <promtact/gates/qualification.hpp>
 #include <promtact/cli/flags.hpp>
+#include <promtact/gates/qualification.hpp>
 #include <promtact/service/main.hpp>
 #include <promtact/service/server.hpp>
 

@@ -19,7 +19,7 @@ import unittest
 
 HERE = pathlib.Path(__file__).resolve().parent
 PROMTACT = str(pathlib.Path(sys.argv.pop(1)).resolve())
-PACKAGES = HERE.parent / "packages"
+PACKAGES = HERE.parents[1] / "engine/runtimes"
 SEARCH_PATHS = {"PYTHONPATH": str(PACKAGES / "python"), "NODE_PATH": str(PACKAGES / "npm"),
                 "PYTHONPYCACHEPREFIX": ".bytecode"}  # for a program that the test starts itself
 ALONE = {"seed": 1, "nodes": 1, "steps": 100}

@@ -11,7 +11,7 @@
 #include <promtact/sim/run.hpp>
 #include <promtact/templates/skeleton.hpp>
 
-#include "skeleton/run.hpp"
+#include "cluster/run.hpp"
 #include "temporary_directory.hpp"
 #include "test_paths.hpp"
 
@@ -25,7 +25,7 @@ class Skeleton : public ::testing::Test {
 };
 
 TEST_F(Skeleton, EveryFileIsWrittenWithItsName) {
-    const auto written = write_skeleton(directory_, "quorum", skeleton_files(""));
+    const auto written = write_skeleton(directory_, "quorum", skeleton_files("cluster"));
     ASSERT_TRUE(written.has_value()) << written.error().context;
     std::set<std::string> names;
     for (const auto& path : *written) {
@@ -46,7 +46,7 @@ TEST_F(Skeleton, EveryFileIsWrittenWithItsName) {
 TEST_F(Skeleton, ADirectoryThatHoldsSomethingIsLeftAlone) {
     std::filesystem::create_directories(directory_);
     std::ofstream(directory_ / "mine") << "x";
-    const auto written = write_skeleton(directory_, "quorum", skeleton_files(""));
+    const auto written = write_skeleton(directory_, "quorum", skeleton_files("cluster"));
     ASSERT_FALSE(written.has_value());
     EXPECT_EQ(written.error().code, Errc::exists);
     EXPECT_EQ(std::distance(std::filesystem::directory_iterator(directory_), {}), 1);
@@ -55,7 +55,7 @@ TEST_F(Skeleton, ADirectoryThatHoldsSomethingIsLeftAlone) {
 TEST_F(Skeleton, ANameMustBeOne) {
     for (const char* bad : {"", "a b", "1a", "-a", "a;b", "test", "a/b", "\x07", "protocol_test"})
         EXPECT_EQ(
-            write_skeleton(directory_, bad, skeleton_files("")).error().code,
+            write_skeleton(directory_, bad, skeleton_files("cluster")).error().code,
             Errc::invalid_argument)
             << bad;
     EXPECT_FALSE(std::filesystem::exists(directory_));
@@ -69,7 +69,7 @@ TEST_F(Skeleton, AsksForThisVersion) {
     std::string version = ours->substr(at + 25, 5); // 0.1.0
     version.resize(version.rfind('.'));
     bool asked = false;
-    for (const SkeletonFile& file : skeleton_files("")) {
+    for (const SkeletonFile& file : skeleton_files("cluster")) {
         asked = asked ||
                 file.text.find("find_package(promtact " + version + " ") != std::string_view::npos;
     }
@@ -78,7 +78,7 @@ TEST_F(Skeleton, AsksForThisVersion) {
 
 TEST_F(Skeleton, ItsScenarioStrikesEarlyAndPasses) {
     const auto scenario =
-        scenario::load_scenario(test_build_path("harness/templates/scenario.json"));
+        scenario::load_scenario(test_build_path("harness/templates/cluster/scenario.json"));
     ASSERT_TRUE(scenario.has_value()) << scenario.error().context;
     ASSERT_FALSE(scenario->faults.empty());
     EXPECT_LE(scenario->faults.front().start, Step(10));

@@ -12,7 +12,7 @@ import tempfile
 import unittest
 
 TESTDATA = pathlib.Path(__file__).resolve().with_name("testdata")
-PACKAGES = TESTDATA.parents[1] / "packages"
+PACKAGES = TESTDATA.parents[2] / "engine/runtimes"
 PROMTACT = str(pathlib.Path(sys.argv.pop(1)).resolve())
 CACHE = pathlib.Path(sys.argv.pop(1)).resolve()  # compiling serde takes longer than the tests
 SHORT = {"seed": 1, "nodes": 1, "steps": 6, "workload": {"clients": 1, "compareAndSets": 0}}

@@ -25,9 +25,9 @@
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/os/process.hpp>
 #include <promtact/base/os/read_file.hpp>
+#include <promtact/block/volume.hpp>
 #include <promtact/chaos/network.hpp>
 #include <promtact/gates/storage_stack.hpp>
-#include <promtact/block/volume.hpp>
 
 #include "temporary_directory.hpp"
 #include "test_paths.hpp"
@@ -148,9 +148,9 @@ class PlugPull : public GatesPeer {
     void SetUp() override {
         GatesPeer::SetUp();
         if (IsSkipped()) return;
-        const auto host = powercut::check_host(powercut::FileSystem::ext4);
+        const auto host = block::check_host(block::FileSystem::ext4);
         if (!host) GTEST_SKIP() << describe(host.error());
-        volume_.emplace(*powercut::Volume::create({.mount_point = scratch_ / "disk"}));
+        volume_.emplace(*block::Volume::create({.mount_point = scratch_ / "disk"}));
     }
     void TearDown() override {
         if (volume_) volume_->release();
@@ -166,7 +166,7 @@ class PlugPull : public GatesPeer {
     }
     // The disk itself cuts the power, in the middle of the writer's work. The host goes away with
     // it, so the listener hears nothing more on that connection.
-    void cut_power(powercut::Keep keep) {
+    void cut_power(block::Keep keep) {
         volume_->arm({.count = 100});
         ASSERT_TRUE(eventually([&] { return !volume_->powered(); }));
         network_->start(++faults_, {.kind = FaultKind::isolate, .a = {NodeId(1)}});
@@ -195,7 +195,7 @@ class PlugPull : public GatesPeer {
             {"run", "durable_write_file", "--duration=100ms", "--directory", volume_->data()}, 0);
     }
 
-    std::optional<powercut::Volume> volume_{};
+    std::optional<block::Volume> volume_{};
     std::optional<process::Process> writer_{};
     std::uint32_t faults_ = 0;
 };
@@ -203,7 +203,7 @@ class PlugPull : public GatesPeer {
 TEST_F(PlugPull, AnHonestDiskPassesAndLaterRunsRememberIt) {
     EXPECT_THAT(later_summary(), HasSubstr("Not checked: Plug-pull test"));
     ASSERT_NO_FATAL_FAILURE(start_writer());
-    ASSERT_NO_FATAL_FAILURE(cut_power(powercut::Keep::sectors_512));
+    ASSERT_NO_FATAL_FAILURE(cut_power(block::Keep::sectors_512));
 
     EXPECT_THAT(gates(command("verify"), 0), ContainsRegex("PASS +plug_pull +0 lost and 0 torn"));
 
@@ -212,15 +212,15 @@ TEST_F(PlugPull, AnHonestDiskPassesAndLaterRunsRememberIt) {
 }
 
 TEST_F(PlugPull, TheCutIsRecognisedOnOtherFilesystems) {
-    using powercut::FileSystem;
+    using block::FileSystem;
     for (const FileSystem kind : {FileSystem::ext4_nojournal, FileSystem::xfs, FileSystem::btrfs}) {
-        if (!powercut::check_host(kind)) continue;
+        if (!block::check_host(kind)) continue;
         SCOPED_TRACE(to_string(kind));
         volume_.reset();
         volume_.emplace(
-            *powercut::Volume::create({.mount_point = scratch_ / "disk", .file_system = kind}));
+            *block::Volume::create({.mount_point = scratch_ / "disk", .file_system = kind}));
         ASSERT_NO_FATAL_FAILURE(start_writer());
-        ASSERT_NO_FATAL_FAILURE(cut_power(powercut::Keep::whole_writes));
+        ASSERT_NO_FATAL_FAILURE(cut_power(block::Keep::whole_writes));
         EXPECT_THAT(gates(command("verify"), 0), HasSubstr("0 lost and 0 torn"));
     }
 }
@@ -228,7 +228,7 @@ TEST_F(PlugPull, TheCutIsRecognisedOnOtherFilesystems) {
 TEST_F(PlugPull, ADiskThatIgnoresFlushesFailsAndAVacuousRunDoesNotClearIt) {
     ASSERT_NO_FATAL_FAILURE(start_writer());
     volume_->set({.ignores_flushes = true});
-    ASSERT_NO_FATAL_FAILURE(cut_power(powercut::Keep::sectors_512));
+    ASSERT_NO_FATAL_FAILURE(cut_power(block::Keep::sectors_512));
     EXPECT_THAT(gates(command("verify"), 1), ContainsRegex("FAIL +plug_pull.* lost and [1-9]"));
 
     ASSERT_NO_FATAL_FAILURE(start_writer());
@@ -243,7 +243,7 @@ TEST_F(PlugPull, ADiskThatIgnoresFlushesFailsAndAVacuousRunDoesNotClearIt) {
 TEST_F(PlugPull, AFileThatTheDiskNeverStoredIsLostButAnUnmountedOneIsNot) {
     volume_->set({.ignores_flushes = true});
     ASSERT_NO_FATAL_FAILURE(start_writer());
-    ASSERT_NO_FATAL_FAILURE(cut_power(powercut::Keep::nothing));
+    ASSERT_NO_FATAL_FAILURE(cut_power(block::Keep::nothing));
     EXPECT_THAT(
         gates(command("verify"), 1), ContainsRegex("FAIL.*[0-9]{3} lost and 0 torn.*file is gone"));
 
@@ -292,7 +292,7 @@ TEST_F(PlugPull, ACutAfterTheWriterWasKilledOrPausedIsVacuous) {
         ASSERT_TRUE(writer_->signal(SIGKILL));
         volume_->release();
         writer_->kill();
-        ASSERT_TRUE(volume_->power_on(powercut::Keep::everything, 1));
+        ASSERT_TRUE(volume_->power_on(block::Keep::everything, 1));
         EXPECT_THAT(gates(command("verify"), 1), HasSubstr("VACUOUS")) << signal;
     }
 }

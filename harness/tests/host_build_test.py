@@ -65,7 +65,8 @@ class HostBuild(unittest.TestCase):
         self.assertRegex(plan("HOST_ONLY=1", "GATE=raft_sweep"),
                          r"(?s)TARGET=promtact\n.*bin/promtact gates ")
         for variables in (["HOST_ONLY=0"], []):
-            self.assertRegex(plan(*variables), r"(?s)TARGET=promtact_host\n.*tools/build/run_gates.sh ")
+            self.assertRegex(plan(*variables),
+                             r"(?s)TARGET=promtact_host\n.*tools/build/run_gates.sh ")
 
     def test_make_records_only_the_host_and_replaces_one_on_request(self):
         make = ["env", "-i", "PATH=/usr/bin:/bin", "make", "-n", "MAKE=echo", "evidence-update"]
@@ -179,7 +180,8 @@ class Stages(unittest.TestCase):
         make = self.work / "make"
         make.write_text(f"#!/bin/sh\ncd {self.work}\necho COMPILING\n{build}\n")
         make.chmod(0o755)
-        return subprocess.run(["tools/build/run_gates.sh", BUILD / "bin/promtact", *self.flags, *flags],
+        return subprocess.run(["tools/build/run_gates.sh", BUILD / "bin/promtact", *self.flags,
+                               *flags],
                               env={**os.environ, "MAKE": str(make)}, text=True, capture_output=True)
 
     def test_the_verdict_precedes_the_build_and_outlasts_its_failure(self):

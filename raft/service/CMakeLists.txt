@@ -12,20 +12,17 @@ set(ring)
 if(TARGET promtact::uring)
   set(ring promtact::uring)
 endif()
-promtact_library(raft_service UNIT raft/service SOURCES
-  disk/backup.cpp disk/data_directory.cpp disk/disk.cpp machine/state.cpp disk/thread_storage.cpp
-  disk/rebuild.cpp disk/salvage.cpp replica/health.cpp replica/instances.cpp
-  machine/capacity.cpp replica/digest_watch.cpp replica/founding.cpp replica/queues.cpp replica/reports.cpp
-  disk/private_tmp.cpp net/client_ring.cpp net/connection.cpp net/credentials.cpp net/http.cpp
-  net/peers.cpp net/server.cpp
-  replica/members.cpp replica/replica.cpp replica/requests.cpp replica/snapshots.cpp replica/status.cpp
-  disk/empty_directory.cpp disk/host.cpp disk/loss_record.cpp
-  replica/admission.cpp replica/log_watch.cpp replica/lost_log.cpp
-  disk/plain_files.cpp disk/store_files.cpp disk/witness_file.cpp replica/rollback.cpp replica/witness.cpp
-  disk/copy_on_write.cpp disk/location_file.cpp disk/lineage.cpp replica/fork_watch.cpp net/embedded_server.cpp
-  disk/reply_file.cpp replica/replies.cpp replica/reply_watch.cpp
-  disk/program_file.cpp replica/application_report.cpp replica/program_watch.cpp replica/state_check.cpp
-  machine/application_machine.cpp machine/hosted_machine.cpp machine/key_value_machine.cpp machine/worker.cpp
+promtact_library(raft_service UNIT raft/service SOURCES disk/backup.cpp disk/copy_on_write.cpp disk/data_directory.cpp
+  disk/disk.cpp disk/empty_directory.cpp disk/host.cpp disk/lineage.cpp disk/location_file.cpp disk/loss_record.cpp
+  disk/plain_files.cpp disk/private_tmp.cpp disk/program_file.cpp disk/rebuild.cpp disk/reply_file.cpp disk/salvage.cpp
+  disk/store_files.cpp disk/thread_storage.cpp disk/witness_file.cpp machine/application_machine.cpp
+  machine/capacity.cpp machine/hosted_machine.cpp machine/key_value_machine.cpp machine/state.cpp machine/worker.cpp
+  net/client_ring.cpp net/connection.cpp net/credentials.cpp net/embedded_server.cpp net/http.cpp net/peers.cpp
+  net/server.cpp replica/admission.cpp replica/application_report.cpp replica/digest_watch.cpp replica/fork_watch.cpp
+  replica/founding.cpp replica/health.cpp replica/instances.cpp replica/log_watch.cpp replica/lost_log.cpp
+  replica/members.cpp replica/program_watch.cpp replica/queues.cpp replica/replica.cpp replica/replies.cpp
+  replica/reply_watch.cpp replica/reports.cpp replica/requests.cpp replica/rollback.cpp replica/snapshots.cpp
+  replica/state_check.cpp replica/status.cpp replica/witness.cpp
   DEPENDS promtact::raft_wire
   PRIVATE promtact::http promtact::raft_kv promtact::raft_store promtact::wal_tools ${ring} Threads::Threads)
 if(NOT TARGET promtact_raft_service)
@@ -35,11 +32,11 @@ target_include_directories(promtact_raft_service SYSTEM PRIVATE "${PROMTACT_ASIO
 # One thread runs all handlers, so they need no memory fences.
 target_compile_definitions(promtact_raft_service PRIVATE ASIO_STANDALONE ASIO_DISABLE_FENCED_BLOCK
                            $<$<BOOL:${ring}>:PROMTACT_SERVICE_URING>)
-promtact_library(service_sim UNIT raft/service/sim SOURCES
-  sim/faults/accidents.cpp sim/admin.cpp sim/oracles/audit.cpp sim/bulk_client.cpp sim/caller.cpp sim/oracles/server_oracle.cpp sim/drive.cpp
-  sim/machine.cpp sim/faults/nemesis.cpp sim/oracles/probes.cpp sim/process.cpp sim/protocol.cpp sim/sim_host.cpp sim/users.cpp
-  sim/faults/copies.cpp sim/oracles/durability.cpp sim/faults/rollback.cpp sim/faults/tampering.cpp
-  sim/faults/archive.cpp sim/faults/upgrades.cpp sim/faults/rewind.cpp sim/machine_clients.cpp sim/oracles/machine_oracle.cpp
+promtact_library(service_sim UNIT raft/service/sim SOURCES sim/admin.cpp sim/bulk_client.cpp sim/caller.cpp
+  sim/drive.cpp sim/faults/accidents.cpp sim/faults/archive.cpp sim/faults/copies.cpp sim/faults/nemesis.cpp
+  sim/faults/rewind.cpp sim/faults/rollback.cpp sim/faults/tampering.cpp sim/faults/upgrades.cpp sim/machine.cpp
+  sim/machine_clients.cpp sim/oracles/audit.cpp sim/oracles/durability.cpp sim/oracles/machine_oracle.cpp
+  sim/oracles/probes.cpp sim/oracles/server_oracle.cpp sim/process.cpp sim/protocol.cpp sim/sim_host.cpp sim/users.cpp
   DEPENDS promtact::sim_main promtact::raft_service PRIVATE promtact::client promtact::raft_kv promtact::raft_store)
 # The simulator with a copy of disk/ and replica/ that counts its lines, for tools/build/run_coverage.sh.
 if(PROJECT_IS_TOP_LEVEL AND TARGET promtact_service_sim)
@@ -59,12 +56,11 @@ promtact_fuzz(raft machine/application_snapshot_fuzz.cpp
   DEPENDS promtact::raft_service promtact::raft_store promtact::raft_kv)
 promtact_test(service_sim FILES sim/machine_protocol_test.cpp sim/service_sim_test.cpp
   DEPENDS promtact::service_sim TIMEOUT 300)
-promtact_test(raft_service WAITS TIMEOUT 180 FILES
-  tests/divergence_test.cpp tests/founding_test.cpp tests/quota_test.cpp tests/released_test.cpp tests/retries_test.cpp
-  tests/client_ring_test.cpp tests/network_test.cpp tests/tls_test.cpp tests/rollback_test.cpp
-  tests/bad_input_test.cpp tests/peers_test.cpp tests/requests_test.cpp tests/storage_test.cpp
-  tests/recovery_test.cpp tests/lost_files_test.cpp tests/clones_test.cpp tests/snapshot_errors_test.cpp
-  tests/copies_test.cpp tests/state_machine_test.cpp tests/upgrades_test.cpp
+promtact_test(raft_service WAITS TIMEOUT 180 FILES tests/divergence_test.cpp tests/founding_test.cpp
+  tests/quota_test.cpp tests/released_test.cpp tests/retries_test.cpp tests/client_ring_test.cpp tests/network_test.cpp
+  tests/tls_test.cpp tests/rollback_test.cpp tests/bad_input_test.cpp tests/peers_test.cpp tests/requests_test.cpp
+  tests/storage_test.cpp tests/recovery_test.cpp tests/lost_files_test.cpp tests/clones_test.cpp
+  tests/snapshot_errors_test.cpp tests/copies_test.cpp tests/state_machine_test.cpp tests/upgrades_test.cpp
   DEPENDS promtact::raft_service promtact::client promtact::raft_kv promtact::raft_store)
 promtact_test(raft_service KIND kernel TIMEOUT 180 FILES tests/names_kernel_test.cpp
   DEPENDS promtact::raft_service promtact::client)

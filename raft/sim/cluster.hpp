@@ -13,8 +13,8 @@
 
 #include <promtact/engine/engine.hpp>
 
-#include "oracles/ghost.hpp"
 #include "member.hpp"
+#include "oracles/ghost.hpp"
 
 namespace promtact::raft_sim {
 

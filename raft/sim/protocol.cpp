@@ -7,12 +7,12 @@
 #include <promtact/raft_sim/protocol.hpp>
 #include <promtact/sim/protocol.hpp>
 
-#include "oracles/bounds.hpp"
 #include "cluster.hpp"
-#include "oracles/ghost_internal.hpp"
-#include "oracles/goals.hpp"
 #include "nemesis.hpp"
 #include "operator.hpp"
+#include "oracles/bounds.hpp"
+#include "oracles/ghost_internal.hpp"
+#include "oracles/goals.hpp"
 #include "search/search.hpp"
 
 namespace promtact::raft_sim {

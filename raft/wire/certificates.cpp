@@ -15,9 +15,9 @@
 
 #include <promtact/base/atomic_file.hpp>
 #include <promtact/base/bytes.hpp>
-#include <promtact/base/storage/directory_lock.hpp>
 #include <promtact/base/os/list_directory.hpp>
 #include <promtact/base/os/sys.hpp>
+#include <promtact/base/storage/directory_lock.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/base/unique_fd.hpp>
 #include <promtact/wire/identity.hpp>

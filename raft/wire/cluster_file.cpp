@@ -6,10 +6,10 @@
 
 #include <promtact/base/durations.hpp>
 #include <promtact/base/json_reader.hpp>
-#include <promtact/base/text/json_writer.hpp>
 #include <promtact/base/os/read_file.hpp>
 #include <promtact/base/sha256.hpp>
 #include <promtact/base/text.hpp>
+#include <promtact/base/text/json_writer.hpp>
 #include <promtact/wire/cluster_file.hpp>
 
 namespace promtact::wire {

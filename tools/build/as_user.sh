@@ -7,7 +7,7 @@
 #   tools/build/as_user.sh COMMAND...
 #   tools/build/as_user.sh --applies    exits 0 if a command would run as that user
 set -euo pipefail
-checkout=$(dirname "$0")/..
+checkout=$(dirname "$0")/../..
 
 switch=()
 if ((EUID == 0)) && [[ ${SUDO_UID-} =~ ^[1-9][0-9]*$ && ${SUDO_GID-} =~ ^[0-9]+$ ]]; then

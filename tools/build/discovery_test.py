@@ -10,7 +10,7 @@ import tempfile
 import unittest
 from pathlib import Path
 
-REPOSITORY = Path(__file__).resolve().parent.parent
+REPOSITORY = Path(__file__).resolve().parents[2]
 CASES = ("Log.Appends ./wal/log_test.cpp\nSuite.Shared ./wal/suite.hpp\n"
          "Rows/Map.Finds/0 ../../kv/map_test.cpp\nMap.Large ./kv/map_test.cpp\n")
 

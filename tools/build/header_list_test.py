@@ -8,7 +8,7 @@ import tempfile
 import unittest
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[1]
+ROOT = Path(__file__).resolve().parents[2]
 PROJECT = {
     "a/include/promtact/a/main.hpp": "#include <promtact/a/part.hpp>\n",
     "a/include/promtact/a/part.hpp": "void part();\n",

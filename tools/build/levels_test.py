@@ -13,7 +13,7 @@ import unittest
 from pathlib import Path
 
 BUILD = Path(sys.argv.pop(1)).resolve()
-SOURCE = Path(__file__).resolve().parent.parent
+SOURCE = Path(__file__).resolve().parents[2]
 # What an enclosing `make test` would pass on to the commands under test.
 for inherited in "MAKEFLAGS LABEL FILTER LEVEL PRESET TARGET".split():
     os.environ.pop(inherited, None)
@@ -40,10 +40,10 @@ class Levels(unittest.TestCase):
 
     def project(self, body):
         """Our Makefile and CI around a small project, which needs no package."""
-        self.copy("Makefile", "tools/build/maintainers.mk", "CMakePresets.json", ".ci/run", ".ci/setup",
-                  *(f"tools/{name}" for name in (
+        self.copy("Makefile", "CMakePresets.json", ".ci/run", ".ci/setup",
+                  *(f"tools/build/{name}" for name in (
                       "as_user.sh", "jobs.sh", "run_build.sh", "run_tests.sh", "sudo_shell.sh",
-                      "test_output.py")))
+                      "test_output.py", "maintainers.mk")))
         self.write(".ci/packages.txt", "")
         self.write("CMakeLists.txt", "cmake_minimum_required(VERSION 3.25)\n" + body)
 

@@ -48,18 +48,18 @@ evidence-check: binary ## fail when a document and the results it shows disagree
 
 test-hosts: ## compare the verdict with real etcd on modelled hosts; writes docs/accuracy/etcd-hosts.md (root; MODEL=name)
 	@$(MAKE) --no-print-directory build PRESET=release TARGET='promtact_host promtact_model_disk'
-	@python3 -B verification/selftest/etcd_hosts/compare.py $(PROMTACT)-host build/release/gates/promtact_model_disk \
+	@python3 -B verification/selftest/etcd_hosts/compare.py $(PROMTACT)-host build/release/verification/selftest/promtact_model_disk \
 	  $(or $(MODEL),--page docs/accuracy/etcd-hosts.md)
 
 test-diagnoses: ## check the diagnoses of the gates on 30 generated hosts; writes docs/accuracy/watch.md (root; SEED=n)
 	@$(MAKE) --no-print-directory build PRESET=release TARGET='promtact_host promtact_model_disk'
-	@python3 -B verification/selftest/etcd_hosts/diagnose.py $(PROMTACT)-host build/release/gates/promtact_model_disk \
+	@python3 -B verification/selftest/etcd_hosts/diagnose.py $(PROMTACT)-host build/release/verification/selftest/promtact_model_disk \
 	  --page docs/accuracy/watch.md $(if $(SEED),--seed '$(SEED)')
 
 test-watch: ## compare `gates watch` with the clients of 4 servers on 69 hosts; writes docs/accuracy/watch.md (root; PART=probed or campaign)
 	@$(MAKE) --no-print-directory build PRESET=release TARGET='promtact promtact_model_disk'
 	@code=0; for part in $(or $(PART),probed campaign); do python3 -B verification/selftest/etcd_hosts/watch_$$part.py \
-	  $(PROMTACT) build/release/gates/promtact_model_disk --page docs/accuracy/watch.md || code=$$?; \
+	  $(PROMTACT) build/release/verification/selftest/promtact_model_disk --page docs/accuracy/watch.md || code=$$?; \
 	  [ $$code -le 1 ] || break; done; exit $$code
 
 bench-watch: host-binary ## measure what `gates watch` costs a busy etcd; writes docs/accuracy/watch.md (root)

@@ -11,7 +11,7 @@ import tempfile
 import unittest
 from pathlib import Path
 
-SOURCE = Path(__file__).resolve().parent.parent
+SOURCE = Path(__file__).resolve().parents[2]
 USER = 65534
 GIB = 1 << 30
 PLAIN = {"PATH": os.environ["PATH"], "CCACHE_DISABLE": "1"}
@@ -22,7 +22,7 @@ class Checkout(unittest.TestCase):
     def setUp(self):
         self.top = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="promtact-make-")))
         for name in ("Makefile", "CMakePresets.json", ".ci/setup", "tools/build/maintainers.mk",
-                     "tools/build/test_output.py", *SOURCE.glob("tools/*.sh")):
+                     "tools/build/test_output.py", *SOURCE.glob("tools/build/*.sh")):
             self.write((SOURCE / name).relative_to(SOURCE), "")
             shutil.copy(SOURCE / name, self.top / (SOURCE / name).relative_to(SOURCE))
         self.write(".ci/packages.txt", "")

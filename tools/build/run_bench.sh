@@ -6,7 +6,7 @@
 # build/bench, so the file system of this checkout), the storage ladder with its picture and the
 # commit path beside fio. The comparison may be inconclusive or unsupported: its exit code is ours.
 set -euo pipefail
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 out=build/bench
 directory=${BENCH_DIR:-$out}
 mkdir -p "$out"

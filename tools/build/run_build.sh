@@ -6,7 +6,7 @@
 # and a log a line for each tenth. Both get all that a compiler prints.
 #   tools/build/run_build.sh PRESET [OPTION of cmake --build]...
 set -euo pipefail
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 if tools/build/as_user.sh --applies; then exec tools/build/as_user.sh tools/build/run_build.sh "$@"; fi
 export CMAKE_BUILD_PARALLEL_LEVEL=${CMAKE_BUILD_PARALLEL_LEVEL:-$(tools/build/jobs.sh)}
 

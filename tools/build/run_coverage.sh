@@ -5,7 +5,7 @@
 # Line and branch coverage of the test suite; HTML and a summary in build/coverage/report.
 # `run_coverage.sh service [SEEDS]` measures the service's replica/, machine/ and disk/ under its sweep instead.
 set -euo pipefail
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 if ! command -v gcovr >/dev/null; then
   echo "coverage: gcovr is not installed: apt-get install gcovr" >&2
   exit 77

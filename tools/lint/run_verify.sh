@@ -5,7 +5,7 @@
 # Checks of the checks, on the dev build: every source and test is built, every lint rule fires on
 # its planted violation, and the frozen decision function still gives its recorded answers.
 set -euo pipefail
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 [[ -f build/dev/CTestTestfile.cmake ]] || make --no-print-directory build
 python3 tools/lint/tidy.py registered gate pure-list
 python3 tools/lint/tidy_test.py

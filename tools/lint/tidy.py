@@ -27,7 +27,7 @@ RULES = {
     "ownership": (language.check_ownership, "shared_ptr, mutex, using namespace"),
     "pure": (language.check_pure, "no clock, order, float or thread in pure units"),
     "pure-list": (language.check_pure_list, "base/pure_headers.txt names real headers"),
-    "length": (shape.check_length, "at most 700 lines per file and 70 per function"),
+    "length": (shape.check_length, "40 files per folder, 700 lines per file, 70 per function"),
     "columns": (shape.check_columns, "lines stay within the width"),
     "spdx": (shape.check_spdx, "licence and copyright lines"),
     "registered": (shape.check_registered, "every source and test is built"),
@@ -51,7 +51,7 @@ def main():
     parser.add_argument("--all", action="store_true", help="compile-like rules look at every file")
     parser.add_argument("--path", action="append", default=[], metavar="PREFIX",
                         help="only files whose path starts with this; may be repeated")
-    parser.add_argument("--root", default=str(Path(__file__).resolve().parent.parent))
+    parser.add_argument("--root", default=str(Path(__file__).resolve().parents[2]))
     parser.add_argument("--list", action="store_true", help="list the rules and exit")
     parser.add_argument("--skip", action="append", default=[], choices=list(RULES), metavar="RULE",
                         help="leave this rule out; may be repeated")

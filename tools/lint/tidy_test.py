@@ -18,7 +18,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parent))
 import tidy  # noqa: E402
 from tidy_rules import tools, tree  # noqa: E402
 
-REPOSITORY = Path(__file__).resolve().parent.parent
+REPOSITORY = Path(__file__).resolve().parents[2]
 HEAD = "// SPDX-License-Identifier: Apache-2.0\n// Copyright the Promtact authors\n"
 SHELL_HEAD = "#!/bin/bash\n" + HEAD.replace("//", "#")
 HASH_HEAD = HEAD.replace("//", "#")
@@ -127,6 +127,7 @@ CASES = [
      "base/pure_headers.txt", "gone.hpp\n", "does not exist"),
     ("length", {"base/x.cpp": HEAD + LONG.format(lines(60))},
      "base/x.cpp", HEAD + LONG.format(lines(75)), "more than 70"),
+    ("length", {f"base/x{n}.cpp": HEAD for n in range(40)}, "base/y.hpp", HPP, "split the folder"),
     ("length", {"base/x.cpp": "int x;\n" * 700}, "base/x.cpp", "int x;\n" * 701, "more than 700"),
     ("columns", {"base/x.cpp": HEAD + "x" * 100 + "\n"}, "base/x.cpp", HEAD + "x" * 101 + "\n",
      "limit 100"),

@@ -4,7 +4,7 @@
 #
 # A build from the source archive passes `make gates HOST_ONLY=1`, and records the commit as unmodified.
 set -euo pipefail
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 commit=$(git rev-parse HEAD)
 work=$(mktemp -d /var/tmp/promtact-archive.XXXXXX)
 trap 'rm -rf "$work"' EXIT

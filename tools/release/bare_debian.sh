@@ -16,7 +16,7 @@
 # TLA2TOOLS_JAR (without it the quick starts of `promtact verify` are skipped).
 # Exits 0 when everything worked, 1 when not, 77 when this machine cannot do it.
 set -euo pipefail
-repository=$(cd "$(dirname "$0")/.." && pwd)
+repository=$(cd "$(dirname "$0")/../.." && pwd)
 
 skip() {
   echo "bare_debian: skipped: $1"

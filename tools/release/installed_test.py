@@ -16,7 +16,7 @@ import zipfile
 from pathlib import Path
 
 BUILD = Path(sys.argv.pop(1)).resolve()
-SOURCE = Path(__file__).resolve().parent.parent
+SOURCE = Path(__file__).resolve().parents[2]
 FENCE = re.compile(r"^ *```(\w*)\n(.*?)^ *```", re.MULTILINE | re.DOTALL)
 
 

@@ -10,9 +10,9 @@ import tempfile
 import unittest
 from pathlib import Path
 
-SOURCE = Path(__file__).resolve().parent.parent
-COPIED = ("tools/release/nightly tools/release/campaigns tools/release/run_dist.sh tools/release/source_archive.sh CMakeLists.txt "
-          "tools/lint/tidy_rules cmake/layers.txt "
+SOURCE = Path(__file__).resolve().parents[2]
+COPIED = ("tools/release/nightly tools/release/campaigns tools/release/run_dist.sh "
+          "tools/release/source_archive.sh CMakeLists.txt tools/lint/tidy_rules cmake/layers.txt "
           "cmake/archive_commit.txt cmake/PromtactBuildInfo.cmake .gitignore .gitattributes")
 os.environ.pop("MAKEFLAGS", None)
 
@@ -133,7 +133,8 @@ class Release(unittest.TestCase):
     def test_dist_names_uncommitted_files_but_not_new_results(self):
         self.write("results/hosts/a/host.json", "")
         self.write("new.cpp", "")
-        self.assertEqual(self.shell("tools/release/run_dist.sh", 1).splitlines()[1:], ["?? new.cpp"])
+        self.assertEqual(self.shell("tools/release/run_dist.sh", 1).splitlines()[1:],
+                         ["?? new.cpp"])
 
 
 if __name__ == "__main__":

@@ -5,7 +5,7 @@
 # `make dist`: the source archive, the Debian, Python and npm packages, the portable file and its image, in dist/.
 # dist/SHA256SUMS is written last, and lists only the files of this commit.
 set -euo pipefail
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 die() { echo "dist: $1" >&2; exit 1; }
 [[ -e .git ]] || die "this is not a git checkout; \`make deb portable\` builds the packages from a source archive"
 # The campaigns that `make gates` has added are part of no package.

@@ -6,7 +6,7 @@
 # same bytes. A build compares its files with the archive's SOURCES.sha256 to learn whether they were modified.
 set -euo pipefail
 out=$(realpath "${1:?usage: source_archive.sh DIRECTORY}")
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 version=$(git show HEAD:CMakeLists.txt | sed -n 's/^project(promtact VERSION \([0-9.]*\).*/\1/p')
 name=promtact-$version-$(git rev-parse --short=12 HEAD)
 work=$(mktemp -d)

@@ -6,7 +6,7 @@
 # The release is built once from this repository's history, and kept in build/released/COMMIT.
 set -euo pipefail
 newer=$(realpath "${1:?usage: upgrade_test.sh PROMTACT}")
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 release=$(sed -n 's/^RELEASE = "\(.*\)"/\1/p' tools/lint/tidy_rules/changes.py)
 folder=$PWD/build/released/$release
 if [[ ! -x $folder/promtact ]]; then

@@ -11,58 +11,48 @@ endforeach()
 configure_file(nodes/client_files.cpp.in client_files.cpp @ONLY)
 
 promtact_library(chaos UNIT verification/chaos
-  SOURCES mixes.cpp output.cpp output_directory.cpp run.cpp
-          run/conclusion.cpp run/hosted_workload.cpp run/live_run.cpp run/monitor.cpp run/phases.cpp run/workload.cpp
-          run/contact.cpp
-          plan/actions_plan.cpp plan/plan.cpp plan/settings.cpp plan/timing_plan.cpp plan/workload_plan.cpp
-          plan/procedures_plan.cpp plan/client_plan.cpp plan/network_plan.cpp
-          disks/container_layer.cpp "${CMAKE_CURRENT_BINARY_DIR}/client_files.cpp"
-          disks/block_disk.cpp nodes/exits.cpp nodes/node.cpp nodes/node_checks.cpp disks/node_disk.cpp
-          nodes/container.cpp nodes/jobs.cpp nodes/node_container.cpp plan/container_plan.cpp
-          nodes/command_files.cpp nodes/log_pipes.cpp nodes/stall_watch.cpp verdict/headline.cpp
-          nodes/node_orders.cpp nodes/node_programs.cpp disks/outside_files.cpp
-          nodes/nodes.cpp disks/crash_model_disk.cpp nodes/program_client.cpp nodes/readiness.cpp tracing/wall_clock.cpp
-          faults/actions.cpp faults/connections.cpp faults/cue.cpp faults/event_shapes.cpp faults/events.cpp
-          tracing/call_holder.cpp tracing/file_call.cpp tracing/tracers.cpp faults/call_traps.cpp
-          faults/file_watch.cpp faults/nemesis.cpp faults/probe_files.cpp faults/requests.cpp faults/segment.cpp
-          faults/request_command.cpp
-          verdict/actions_report.cpp verdict/causes.cpp verdict/coverage.cpp verdict/findings.cpp
-          verdict/lost_writes.cpp verdict/read_back.cpp verdict/report.cpp verdict/workload_check.cpp
-          verdict/outside.cpp verdict/summary_lines.cpp verdict/symptoms.cpp verdict/workload_coverage.cpp
-          nodes/cpu_delay.cpp nodes/log_record.cpp plan/properties_plan.cpp
-          deployment/cpu_limits.cpp deployment/leaders.cpp deployment/names.cpp deployment/roles.cpp
-          deployment/zone.cpp plan/details_plan.cpp plan/roles_plan.cpp verdict/deployment_report.cpp
-          nodes/crash_place.cpp nodes/worker_watch.cpp verdict/health.cpp verdict/node_names.cpp
-          verdict/checks.cpp verdict/log_watch.cpp verdict/outage.cpp verdict/violations.cpp
-          hosted/client.cpp hosted/convergence.cpp hosted/declaration.cpp hosted/hub.cpp hosted/ledger.cpp
-          live/channel.cpp live/cluster_control.cpp live/link.cpp live/link_faults.cpp live/request.cpp
-          live/forwarder.cpp live/loopback.cpp live/own_name.cpp live/idle_connections.cpp user/invoker.cpp user/test_process.cpp
-          hosted/kafka.cpp hosted/own_workload.cpp hosted/traffic.cpp
-          hosted/line_stream.cpp hosted/maelstrom.cpp hosted/operator.cpp hosted/session.cpp plan/hosted_plan.cpp
+  SOURCES mixes.cpp output.cpp output_directory.cpp run.cpp deployment/cpu_limits.cpp deployment/leaders.cpp
+    deployment/names.cpp deployment/roles.cpp deployment/zone.cpp disks/block_disk.cpp disks/container_layer.cpp
+    disks/crash_model_disk.cpp disks/node_disk.cpp disks/outside_files.cpp faults/actions.cpp faults/call_traps.cpp
+    faults/connections.cpp faults/cue.cpp faults/event_shapes.cpp faults/events.cpp faults/file_watch.cpp
+    faults/nemesis.cpp faults/probe_files.cpp faults/request_command.cpp faults/requests.cpp faults/segment.cpp
+    hosted/client.cpp hosted/convergence.cpp hosted/declaration.cpp hosted/hub.cpp hosted/kafka.cpp hosted/ledger.cpp
+    hosted/line_stream.cpp hosted/maelstrom.cpp hosted/operator.cpp hosted/own_workload.cpp hosted/session.cpp
+    hosted/traffic.cpp live/channel.cpp live/cluster_control.cpp live/forwarder.cpp live/idle_connections.cpp
+    live/link.cpp live/link_faults.cpp live/loopback.cpp live/own_name.cpp live/request.cpp nodes/command_files.cpp
+    nodes/container.cpp nodes/cpu_delay.cpp nodes/crash_place.cpp nodes/exits.cpp nodes/jobs.cpp nodes/log_pipes.cpp
+    nodes/log_record.cpp nodes/node.cpp nodes/node_checks.cpp nodes/node_container.cpp nodes/node_orders.cpp
+    nodes/node_programs.cpp nodes/nodes.cpp nodes/program_client.cpp nodes/readiness.cpp nodes/stall_watch.cpp
+    nodes/worker_watch.cpp plan/actions_plan.cpp plan/client_plan.cpp plan/container_plan.cpp plan/details_plan.cpp
+    plan/hosted_plan.cpp plan/network_plan.cpp plan/plan.cpp plan/procedures_plan.cpp plan/properties_plan.cpp
+    plan/roles_plan.cpp plan/settings.cpp plan/timing_plan.cpp plan/workload_plan.cpp run/conclusion.cpp
+    run/contact.cpp run/hosted_workload.cpp run/live_run.cpp run/monitor.cpp run/phases.cpp run/workload.cpp
+    tracing/call_holder.cpp tracing/file_call.cpp tracing/tracers.cpp tracing/wall_clock.cpp user/invoker.cpp
+    user/test_process.cpp verdict/actions_report.cpp verdict/causes.cpp verdict/checks.cpp verdict/coverage.cpp
+    verdict/deployment_report.cpp verdict/findings.cpp verdict/headline.cpp verdict/health.cpp verdict/log_watch.cpp
+    verdict/lost_writes.cpp verdict/node_names.cpp verdict/outage.cpp verdict/outside.cpp verdict/read_back.cpp
+    verdict/report.cpp verdict/summary_lines.cpp verdict/symptoms.cpp verdict/violations.cpp verdict/workload_check.cpp
+    verdict/workload_coverage.cpp "${CMAKE_CURRENT_BINARY_DIR}/client_files.cpp"
   DEPENDS promtact::base promtact::history promtact::netns promtact::sandbox promtact::trace promtact::workload
-  PRIVATE promtact::ebpf promtact::engine promtact::powercut promtact::raft_wire promtact::scenario
-          promtact::posix fmt::fmt)
+  PRIVATE promtact::ebpf promtact::engine promtact::block promtact::raft_wire promtact::scenario
+          promtact::crash_model fmt::fmt)
 # The link_delay gate uses this part, which needs only headers of promtact::scenario.
 promtact_part(promtact_chaos_network OF promtact_chaos
   SOURCES faults/network.cpp faults/relay.cpp
   DEPENDS promtact::base promtact::ebpf promtact::engine promtact::netns)
 target_include_directories(promtact_chaos_network PUBLIC include "${PROJECT_SOURCE_DIR}/engine/scenario/include")
 promtact_test(chaos
-  FILES plan/plan_test.cpp plan/settings_test.cpp
-        nodes/cpu_delay_test.cpp nodes/exits_test.cpp
-        faults/call_traps_test.cpp faults/cue_test.cpp faults/probe_files_test.cpp
-        faults/request_command_test.cpp
-        deployment/deployment_test.cpp
-        tests/log_workload_test.cpp tests/recovery_test.cpp
-        verdict/causes_test.cpp verdict/lost_writes_test.cpp verdict/outage_test.cpp verdict/violations_test.cpp
+  FILES plan/plan_test.cpp plan/settings_test.cpp nodes/cpu_delay_test.cpp nodes/exits_test.cpp
+    faults/call_traps_test.cpp faults/cue_test.cpp faults/probe_files_test.cpp faults/request_command_test.cpp
+    deployment/deployment_test.cpp tests/log_workload_test.cpp tests/recovery_test.cpp verdict/causes_test.cpp
+    verdict/lost_writes_test.cpp verdict/outage_test.cpp verdict/violations_test.cpp
   DEPENDS promtact::chaos promtact::engine promtact::scenario promtact::workload)
 promtact_test(chaos KIND kernel SLOW "ChaosExample|AtEachStep|IsStuck|IsNotStuck|MemoryLimit"
-  FILES disks/node_disk_test.cpp tracing/wall_clock_test.cpp
-        faults/client_links_test.cpp faults/network_test.cpp faults/receiver_test.cpp
-        verdict/coverage_test.cpp verdict/findings_test.cpp
-        tests/command_test.cpp tests/disk_test.cpp tests/failures_test.cpp tests/fresh_keys_test.cpp
-        tests/isolation_test.cpp tests/servers_test.cpp tests/triggers_test.cpp tests/workload_test.cpp
-  DEPENDS promtact::chaos promtact::engine promtact::posix promtact::powercut promtact::scenario promtact::workload)
+  FILES disks/node_disk_test.cpp tracing/wall_clock_test.cpp faults/client_links_test.cpp faults/network_test.cpp
+    faults/receiver_test.cpp verdict/coverage_test.cpp verdict/findings_test.cpp tests/command_test.cpp
+    tests/disk_test.cpp tests/failures_test.cpp tests/fresh_keys_test.cpp tests/isolation_test.cpp
+    tests/servers_test.cpp tests/triggers_test.cpp tests/workload_test.cpp
+  DEPENDS promtact::chaos promtact::engine promtact::crash_model promtact::block promtact::scenario promtact::workload)
 promtact_script_test(ChaosClients.KeepUnknownOutcomesUnknown LABELS unit script chaos
   COMMAND python3 -B verification/chaos/tests/example_clients_test.py)
 promtact_script_test(ChaosRoots.Command KERNEL TIMEOUT 900 LABELS kernel chaos
@@ -98,7 +88,7 @@ promtact_script_test(Gallery.ChecksVersionsAndVerdicts LABELS unit script chaos
   COMMAND python3 -B verification/selftest/findings/findings_test.py)
 promtact_script_test(Gallery.InstallsPinnedPackages LABELS unit script chaos
   COMMAND python3 -B verification/selftest/findings/findings_pins_test.py)
-promtact_script_test(PublishedBugs.MatchesCausesAndKeepsMisses LABELS unit script durability
+promtact_script_test(PublishedBugs.MatchesCausesAndKeepsMisses LABELS unit script powercut
   COMMAND python3 -B verification/selftest/findings/published_test.py)
 promtact_script_test(PublishedClusterBugs.MatchesSymptomsAndKeepsMisses LABELS unit script chaos
   COMMAND python3 -B verification/selftest/findings/published_clusters_test.py)

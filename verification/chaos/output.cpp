@@ -27,7 +27,7 @@ std::filesystem::path node_log(const std::filesystem::path& out, std::uint32_t n
 }
 
 std::string point_to_log(const std::filesystem::path& file) {
-    const std::string tail(strings::trimmed(log_tail(file)));
+    const std::string tail(strings::trimmed(sandbox::log_tail(file)));
     if (tail.empty()) return "; its log is empty";
     return "; see " + file.string() + ", which ends: " + tail.substr(tail.rfind('\n') + 1, 300);
 }

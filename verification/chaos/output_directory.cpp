@@ -13,11 +13,11 @@
 
 #include <promtact/base/atomic_file.hpp>
 #include <promtact/base/bytes.hpp>
-#include <promtact/base/storage/directory_lock.hpp>
 #include <promtact/base/os/list_directory.hpp>
 #include <promtact/base/os/private_files.hpp>
 #include <promtact/base/os/read_file.hpp>
 #include <promtact/base/sha256.hpp>
+#include <promtact/base/storage/directory_lock.hpp>
 #include <promtact/chaos/output_directory.hpp>
 
 namespace promtact::chaos {

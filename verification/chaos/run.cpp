@@ -9,9 +9,9 @@
 
 #include <promtact/base/counted.hpp>
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/storage/held_disks.hpp>
 #include <promtact/base/os/private_files.hpp>
 #include <promtact/base/os/private_outputs.hpp>
+#include <promtact/base/storage/held_disks.hpp>
 #include <promtact/chaos/output_directory.hpp>
 #include <promtact/scenario/kernel.hpp>
 
@@ -70,8 +70,8 @@ Result<Report> run_once(
         .no_fresh_keys = no_fresh_keys,
         .key_trial = key_trial};
     // A host that forbids the sandbox, through AppArmor for example, is not a failure of the run.
-    PROMTACT_TRY(Sandbox::start(network.fabric().host(1), {.argv = {"/bin/true"}}));
-    PROMTACT_TRY(Machine::for_clients(network.fabric(), {.used = {"/tmp"}}));
+    PROMTACT_TRY(sandbox::Sandbox::start(network.fabric().host(1), {.argv = {"/bin/true"}}));
+    PROMTACT_TRY(sandbox::Machine::for_clients(network.fabric(), {.used = {"/tmp"}}));
     PROMTACT_TRY(check_root_support(plan, network.fabric()));
     PROMTACT_TRY(check_clock_support(plan, network.fabric().host(1)));
     PROMTACT_TRY_ASSIGN(

@@ -8,11 +8,11 @@
 
 #include <fmt/core.h>
 
+#include <promtact/cli/word.hpp>
 #include <promtact/consistency/counter.hpp>
 #include <promtact/consistency/isolation.hpp>
 #include <promtact/consistency/queue.hpp>
 #include <promtact/consistency/set.hpp>
-#include <promtact/cli/word.hpp>
 
 #include "encoding_internal.hpp"
 #include "wording_internal.hpp"

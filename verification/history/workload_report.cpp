@@ -11,8 +11,8 @@
 
 #include <fmt/core.h>
 
-#include <promtact/base/text/markup.hpp>
 #include <promtact/base/text.hpp>
+#include <promtact/base/text/markup.hpp>
 #include <promtact/consistency/isolation.hpp>
 #include <promtact/lin/lanes.hpp>
 

@@ -8,7 +8,7 @@
 #include "explain/baseline_internal.hpp"
 #include "trial/subject_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 namespace accepted_test {
 
 bool accepts(const std::string& text, const Signature& cause) {
@@ -141,4 +141,4 @@ TEST(IgnoredFiles, OnlyTwoStarsMatchASlash) {
 }
 
 } // namespace accepted_test
-} // namespace promtact::durability
+} // namespace promtact::powercut

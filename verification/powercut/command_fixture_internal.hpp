@@ -20,7 +20,7 @@
 #include "temporary_directory.hpp"
 #include "test_paths.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 
 using Words = std::vector<std::string>;
 
@@ -31,7 +31,7 @@ inline std::string file_text(const std::filesystem::path& file) {
 class CommandFixture : public testing::Test {
   protected:
     void SetUp() override {
-        const auto host = powercut::check_host(powercut::FileSystem::ext4);
+        const auto host = block::check_host(block::FileSystem::ext4);
         if (!host) GTEST_SKIP() << host.error().context;
     }
     void TearDown() override { expect_nothing_left(); }
@@ -79,4 +79,4 @@ class CommandFixture : public testing::Test {
     int pid_ = 0;
 };
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

@@ -21,7 +21,7 @@
 #include "temporary_directory.hpp"
 #include "test_paths.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 namespace command_test {
 
 using test_support::eventually;
@@ -90,8 +90,8 @@ TEST_F(PowercutCommand, TellsRedisAlwaysFromEverysec) {
 }
 
 TEST_F(PowercutCommand, CutsEveryFileSystemAtEveryKindOfMoment) {
-    for (const auto kind : {powercut::FileSystem::xfs, powercut::FileSystem::btrfs}) {
-        const auto host = powercut::check_host(kind);
+    for (const auto kind : {block::FileSystem::xfs, block::FileSystem::btrfs}) {
+        const auto host = block::check_host(kind);
         if (!host) GTEST_SKIP() << host.error().context;
     }
     const std::string output = expect(
@@ -337,4 +337,4 @@ TEST_F(PowercutCommand, LeavesNothingAfterSigkillAtEachStep) {
 }
 
 } // namespace command_test
-} // namespace promtact::durability
+} // namespace promtact::powercut

@@ -8,7 +8,7 @@
 #include "explain/accepted_internal.hpp"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
-    using namespace promtact::durability;
+    using namespace promtact::powercut;
     const std::string text(reinterpret_cast<const char*>(data), size);
     const Signature cause{Harm::lost, "ordering", "write", text.substr(0, 255)};
     if (auto entries = AcceptedCauses::read(text, "fuzz")) entries->accepts(cause);

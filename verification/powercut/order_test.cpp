@@ -7,7 +7,7 @@
 #include "confirm/attempts_internal.hpp"
 #include "explore/budget_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 namespace order_test {
 
 constexpr Lane tears{Phase::run, Work::tear};
@@ -138,8 +138,8 @@ TEST(PowercutBudget, FailuresCloseNoOtherPhaseOrRow) {
 }
 
 TEST(PowercutConfirmation, ThePlanFollowsFromTheCrash) {
-    using posix::Call;
-    posix::Recording recording;
+    using crash_model::Call;
+    crash_model::Recording recording;
     recording.ops = {
         {.call = Call::create, .inode = 2, .directory = 1, .name = "t"},
         {.call = Call::write, .inode = 2, .length = 1, .data = "a"},
@@ -152,18 +152,18 @@ TEST(PowercutConfirmation, ThePlanFollowsFromTheCrash) {
         {.call = Call::write, .inode = 2, .length = 1, .data = "b"},
         {.call = Call::sync, .failed = true, .inode = 2, .began = 4, .length = UINT64_MAX},
         {.call = Call::acknowledge}};
-    const posix::Model model(recording, 512);
-    const auto plan = [&](const posix::Crash& crash) {
-        return confirmation_plan({}, model, crash, powercut::FileSystem::ext4);
+    const crash_model::Model model(recording, 512);
+    const auto plan = [&](const crash_model::Crash& crash) {
+        return confirmation_plan({}, model, crash, block::FileSystem::ext4);
     };
     EXPECT_EQ(plan({2}).size(), 1U);
     EXPECT_EQ(plan({2, {{1}}}).size(), 5U);
     EXPECT_EQ(plan({3, {{1}}}).back().delayed, 2U);
-    EXPECT_EQ(plan({4, {{3}}}).back().keep, powercut::Keep::sectors_512);
+    EXPECT_EQ(plan({4, {{3}}}).back().keep, block::Keep::sectors_512);
     EXPECT_EQ(plan({5}).back().provoke, Attempt::Provoke::flush);
     EXPECT_EQ(plan({5, {{3}}}).back().point, 6U);
 }
 
 } // namespace order_test
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

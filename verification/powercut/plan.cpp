@@ -9,19 +9,19 @@
 
 #include <promtact/base/durations.hpp>
 #include <promtact/base/json_reader.hpp>
-#include <promtact/base/text/json_writer.hpp>
 #include <promtact/base/os/read_file.hpp>
-#include <promtact/base/text/shell_word.hpp>
 #include <promtact/base/text.hpp>
+#include <promtact/base/text/json_writer.hpp>
+#include <promtact/base/text/shell_word.hpp>
 #include <promtact/powercut/plan.hpp>
 #include <promtact/sandbox/volumes.hpp>
 
 #include "verdict_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 namespace {
 
-using powercut::FileSystem;
+using block::FileSystem;
 
 Error invalid(std::string message) {
     return {Errc::invalid_argument, 0, std::move(message)};
@@ -63,7 +63,7 @@ read_file_systems(std::string_view text, std::string_view extra, std::vector<Fil
                 FileSystem::ext4, FileSystem::ext4_nojournal, FileSystem::xfs, FileSystem::btrfs};
             continue;
         }
-        const auto kind = powercut::file_system_named(word);
+        const auto kind = block::file_system_named(word);
         if (!kind || std::ranges::count(kinds, *kind) > 0) return std::nullopt;
         kinds.push_back(*kind);
     }
@@ -418,4 +418,4 @@ Result<void> check_plan(const Plan& plan) {
     return {};
 }
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

@@ -9,10 +9,10 @@
 #include <promtact/base/choice.hpp>
 #include <promtact/powercut/plan.hpp>
 
-namespace promtact::durability {
+namespace promtact::powercut {
 namespace plan_test {
 
-using powercut::FileSystem;
+using block::FileSystem;
 using testing::ElementsAre;
 using testing::HasSubstr;
 
@@ -145,4 +145,4 @@ TEST(PowercutPlan, AMutatedFileIsRefusedOrSavedUnchanged) {
 }
 
 } // namespace plan_test
-} // namespace promtact::durability
+} // namespace promtact::powercut

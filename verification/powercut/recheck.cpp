@@ -9,35 +9,37 @@
 
 #include "report/saved_case_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 namespace {
 
 // The checker could not use their files, and would be blamed for that.
-Result<void> refuse_other_users(const posix::Tree& tree) {
+Result<void> refuse_other_users(const crash_model::Tree& tree) {
     bool others = false;
-    tree.walk([&](const std::string&, posix::Inode, std::string_view, posix::Inode inode) {
-        others = others || tree[inode].attributes.uid != 0 || tree[inode].attributes.gid != 0;
-    });
+    tree.walk(
+        [&](const std::string&, crash_model::Inode, std::string_view, crash_model::Inode inode) {
+            others = others || tree[inode].attributes.uid != 0 || tree[inode].attributes.gid != 0;
+        });
     if (!others) return {};
     return Error{Errc::denied, 0, "checking a saved state with files of other users needs root"};
 }
 
 // The ptrace recorder's work directory depends on the host. This points symbolic links to the
 // present one, and returns a file that names another, if there is one.
-std::string move_state(posix::Image& disk, const std::string& work) {
+std::string move_state(crash_model::Image& disk, const std::string& work) {
     constexpr std::string_view mark = "/promtact-powercut";
-    const posix::Tree saved = disk.tree;
-    posix::Arena& arena = disk.add_arena();
+    const crash_model::Tree saved = disk.tree;
+    crash_model::Arena& arena = disk.add_arena();
     std::string stale;
-    saved.walk([&](const std::string& path, posix::Inode, std::string_view, posix::Inode inode) {
-        for (const posix::Extent& extent : saved[inode].content.extents()) {
+    saved.walk([&](const std::string& path, crash_model::Inode, std::string_view,
+                   crash_model::Inode inode) {
+        for (const crash_model::Extent& extent : saved[inode].content.extents()) {
             const std::string_view text(extent.data, extent.data != nullptr ? extent.length : 0);
             const std::size_t end = text.find("/disk/", text.find(mark));
             if (end == std::string_view::npos || text.substr(0, end).ends_with(work)) continue;
             if (!S_ISLNK(saved[inode].attributes.mode)) {
                 stale = path;
             } else if (const auto target = arena.keep(work + std::string(text.substr(end)))) {
-                posix::Content& content = disk.tree.edit(inode).content;
+                crash_model::Content& content = disk.tree.edit(inode).content;
                 content.put({0, target->size(), target->data()});
                 content.resize(target->size());
             }
@@ -98,7 +100,7 @@ class Recheck {
   private:
     Result<void> open() {
         if (plan_.file_systems.empty()) {
-            PROMTACT_TRY_ASSIGN(posix::Image disk, load_state(directory_ / "crash.state"));
+            PROMTACT_TRY_ASSIGN(crash_model::Image disk, load_state(directory_ / "crash.state"));
             if ((sandbox::is_rootless() || ::geteuid() != 0) && !plan_.checker.empty())
                 PROMTACT_TRY(refuse_other_users(disk.tree));
             PROMTACT_TRY_ASSIGN(
@@ -123,7 +125,7 @@ class Recheck {
         if (plan_.checker.empty()) {
             PROMTACT_TRY_ASSIGN(OldOrNew files, load_old_and_new(directory_));
             files.ignored = plan_.ignore;
-            PROMTACT_TRY_ASSIGN(const posix::Image disk, trial_->files());
+            PROMTACT_TRY_ASSIGN(const crash_model::Image disk, trial_->files());
             return files.check(disk.tree, !lines.empty());
         }
         const bool restarts = plan_.cuts_per_disk > 1 && !plan_.writer.empty();
@@ -188,4 +190,4 @@ recheck(const Plan& plan, const std::filesystem::path& directory, const RunOptio
     return session.report;
 }
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

@@ -16,7 +16,7 @@
 
 #include "machine/commands_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 namespace {
 
 // Ubuntu 24.04 grants the namespaces, and then denies what they are for. A container may hide parts
@@ -54,7 +54,7 @@ Result<std::string> adapt_to_user(Plan& plan, bool chosen) {
     const bool real = !plan.file_systems.empty();
     const bool needs_real = real && (chosen || plan.states == 0U);
     const bool traceable = !needs_real && plan.root.empty() && plan.volumes.empty();
-    const Result<void> disks = real ? powercut::check_host(plan.file_systems[0]) : Result<void>{};
+    const Result<void> disks = real ? block::check_host(plan.file_systems[0]) : Result<void>{};
     const bool has_disks = real && disks;
     if (!plan.recorder && traceable && (::geteuid() == 0 || !has_disks) &&
         (!UniqueFd(::open("/dev/fuse", O_RDWR | O_CLOEXEC)) || lacks_namespaces())) {
@@ -94,4 +94,4 @@ Result<std::string> adapt_to_user(Plan& plan, bool chosen) {
     return use_model_alone(plan, "root");
 }
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

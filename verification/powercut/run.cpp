@@ -9,7 +9,7 @@
 #include "report/saved_case_internal.hpp"
 #include "search_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 namespace {
 
 constexpr std::size_t saved_output_lines = 12;
@@ -156,4 +156,4 @@ Result<Report> run(const Plan& plan, const RunOptions& options) {
     return run_resolved(resolved, options);
 }
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

@@ -15,7 +15,7 @@
 #include "explore/explorer_internal.hpp"
 #include "search_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 namespace {
 
 // Each executor builds its own sandbox, and a default search has only a few hundred states.
@@ -24,7 +24,7 @@ constexpr JobCost executor_cost{
 
 // A cut that left every name as it was has not done its harm by losing one.
 bool changed_only_content(const Failure& cut) {
-    using Kind = powercut::FileChange::Kind;
+    using Kind = block::FileChange::Kind;
     return cut.changes && std::ranges::all_of(cut.change_kinds, [](Kind kind) {
                return kind == Kind::content || kind == Kind::partly_compared;
            });
@@ -450,4 +450,4 @@ Result<void> explain_failure(Session& session, const std::set<std::string>& chan
     return {};
 }
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

@@ -9,7 +9,7 @@
 
 #include "session_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 
 /// Adds what it finds and covers to the session. If it only `aims` the cuts that follow, their
 /// controls count in place of its own. Requires: prepare_work_directory(); no rig exists
@@ -20,4 +20,4 @@ Step search(Session& session, bool aims);
 /// finds. Errors: invalid_argument for a stray line of the writer. Requires: the same
 Result<void> explain_failure(Session& session, const std::set<std::string>& changed);
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

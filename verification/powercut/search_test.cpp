@@ -14,7 +14,7 @@
 
 #include "command_fixture_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 namespace search_test {
 
 using testing::HasSubstr;
@@ -33,7 +33,8 @@ class PowercutSearch : public CommandFixture {
   protected:
     void SetUp() override {
         CommandFixture::SetUp();
-        if (const auto host = posix::check_host(); !host) GTEST_SKIP() << host.error().context;
+        if (const auto host = crash_model::check_host(); !host)
+            GTEST_SKIP() << host.error().context;
     }
     static Words posix(const std::string& writes, const std::string& checks, Words more = {}) {
         more.insert(
@@ -524,4 +525,4 @@ TEST_F(PowercutSearch, LeavesNothingWhenItIsInterruptedOrKilled) {
 }
 
 } // namespace search_test
-} // namespace promtact::durability
+} // namespace promtact::powercut

@@ -3,14 +3,14 @@
 #include <algorithm>
 
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/text/shell_word.hpp>
 #include <promtact/base/text.hpp>
+#include <promtact/base/text/shell_word.hpp>
 #include <promtact/crash_model/mount.hpp>
 
 #include "session_internal.hpp"
 #include "trial/rig_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 namespace {
 
 void name_commands(const Plan& plan, Report& report) {
@@ -38,9 +38,9 @@ Result<void> prepare_host(const Plan& plan) {
             "--recorder ptrace has only the model: it takes no real file system, --root or "
             "--volumes"};
     }
-    for (const powercut::FileSystem kind : plan.file_systems)
-        PROMTACT_TRY(powercut::check_host(kind));
-    if (plan.posix) PROMTACT_TRY(posix::check_host());
+    for (const block::FileSystem kind : plan.file_systems)
+        PROMTACT_TRY(block::check_host(kind));
+    if (plan.posix) PROMTACT_TRY(crash_model::check_host());
     PROMTACT_TRY(check_root(plan));
     return prepare_work_directory();
 }
@@ -76,4 +76,4 @@ Result<void> Session::conclude(const Step& ending) {
     return {};
 }
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

@@ -10,7 +10,7 @@
 #include "machine/outside_internal.hpp"
 #include "verdict_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 
 /// The run goes on, or it ends with an observation or an error. PROMTACT_TRY passes on either.
 class [[nodiscard]] Step {
@@ -55,4 +55,4 @@ inline constexpr const char* missed_a_lost_run =
     "the checker accepted a disk that had lost the writer's latest run. It must look below {data} "
     "for every line of its input, and each run must write something new (use {run})";
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

@@ -7,7 +7,7 @@
 
 #include "verdict_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 namespace {
 
 using Status = HazardRow::Status;
@@ -167,4 +167,4 @@ Report decide(const Plan& plan, Report report, const Evidence& evidence) {
     return report;
 }
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

@@ -11,7 +11,7 @@
 
 #include <promtact/powercut/runner.hpp>
 
-namespace promtact::durability {
+namespace promtact::powercut {
 
 /// In descending precedence.
 enum class Seen : std::uint8_t {
@@ -83,4 +83,4 @@ std::vector<std::string_view> names_of(const Values& values) {
     return names;
 }
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

@@ -4,7 +4,7 @@
 
 #include "verdict_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 namespace verdict_test {
 
 Finding cause(Hazard hazard, Harm harm = Harm::lost) {
@@ -95,7 +95,7 @@ TEST(PowercutVerdict, ARowHasItsWorstHarm) {
 
 TEST(PowercutVerdict, ARowClaimsOnlyTheHarmThatWasConfirmed) {
     Report report{.causes = {cause(Hazard::kill), cause(Hazard::kill, Harm::destroyed)}};
-    report.causes[0].confirmed_on = {powercut::FileSystem::ext4};
+    report.causes[0].confirmed_on = {block::FileSystem::ext4};
     const HazardRow row = decide({}, report, tested()).hazards[0];
     EXPECT_TRUE(row.confirmed);
     EXPECT_EQ(row.harm, Harm::lost);
@@ -117,4 +117,4 @@ TEST(PowercutVerdict, AFailedRowIsAWarningExactlyIfTheRunPasses) {
 
 } // namespace verdict_test
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

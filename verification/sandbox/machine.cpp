@@ -15,12 +15,12 @@
 #include <promtact/base/host/kernel_text.hpp>
 #include <promtact/base/os/list_directory.hpp>
 #include <promtact/base/os/read_file.hpp>
-#include <promtact/sandbox/machine.hpp>
 #include <promtact/sandbox/cover.hpp>
+#include <promtact/sandbox/machine.hpp>
 
 #include "root_path_internal.hpp"
 
-namespace promtact::chaos {
+namespace promtact::sandbox {
 namespace {
 
 namespace fs = std::filesystem;
@@ -305,4 +305,4 @@ void Machine::place(process::Options& program) const {
     };
 }
 
-} // namespace promtact::chaos
+} // namespace promtact::sandbox

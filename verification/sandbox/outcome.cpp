@@ -10,7 +10,7 @@
 #include <promtact/sandbox/sandbox.hpp>
 #include <promtact/sandbox/verdict.hpp>
 
-namespace promtact::chaos {
+namespace promtact::sandbox {
 
 std::string_view to_string(Verdict verdict) noexcept {
     constexpr std::array<std::string_view, 7> names{
@@ -39,4 +39,4 @@ std::string log_tail(const std::filesystem::path& file) {
     return from == 0 ? text : text.substr(text.find('\n') + 1);
 }
 
-} // namespace promtact::chaos
+} // namespace promtact::sandbox

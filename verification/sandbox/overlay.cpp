@@ -12,8 +12,8 @@
 
 #include <promtact/base/durations.hpp>
 #include <promtact/base/os/list_directory.hpp>
-#include <promtact/sandbox/machine.hpp>
 #include <promtact/sandbox/host_file.hpp>
+#include <promtact/sandbox/machine.hpp>
 
 #include "overlay_mounts_internal.hpp"
 
@@ -44,7 +44,7 @@ void hide_servers(const OverlayMounts& mounts) {
     const std::vector<std::string> names = list_directory("/tmp").value_or({});
     for (auto name = names.rbegin(); name != names.rend(); ++name) { // a lock before its socket
         const std::string path = "/tmp/" + *name;
-        if (chaos::belongs_to_a_server(path) && mounts.may_remove(path))
+        if (belongs_to_a_server(path) && mounts.may_remove(path))
             static_cast<void>(put_file(mounts.root.get(), path, {}));
     }
 }

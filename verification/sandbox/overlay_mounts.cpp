@@ -12,8 +12,8 @@
 #include <fmt/format.h>
 
 #include <promtact/base/host/kernel_text.hpp>
-#include <promtact/base/os/list_directory.hpp>
 #include <promtact/base/host/mount_table.hpp>
+#include <promtact/base/os/list_directory.hpp>
 #include <promtact/sandbox/host_file.hpp>
 
 #include "overlay_mounts_internal.hpp"

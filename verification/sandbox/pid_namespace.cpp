@@ -32,18 +32,16 @@ std::string pid_base() {
 
 int prepare_init(const std::string& base) {
     struct statfs status {};
-    const bool covered =
-        ::statfs(chaos::boot_id_file, &status) == 0 && status.f_type != PROC_SUPER_MAGIC;
+    const bool covered = ::statfs(boot_id_file, &status) == 0 && status.f_type != PROC_SUPER_MAGIC;
     const UniqueFd cover(
-        covered ? ::open_tree(AT_FDCWD, chaos::boot_id_file, OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC)
-                : -1);
+        covered ? ::open_tree(AT_FDCWD, boot_id_file, OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC) : -1);
     if (covered && !cover) return errno;
     if (::mount("proc", "/proc", "proc", MS_NOSUID | MS_NODEV | MS_NOEXEC, nullptr) != 0)
         return errno;
     const UniqueFd last(::open("/proc/sys/kernel/ns_last_pid", O_WRONLY | O_CLOEXEC));
     static_cast<void>(::write(last.get(), base.data(), base.size()) < 0);
     if (!covered) return 0;
-    if (::move_mount(cover.get(), "", AT_FDCWD, chaos::boot_id_file, MOVE_MOUNT_F_EMPTY_PATH) != 0)
+    if (::move_mount(cover.get(), "", AT_FDCWD, boot_id_file, MOVE_MOUNT_F_EMPTY_PATH) != 0)
         return errno;
     return 0;
 }

@@ -11,7 +11,7 @@ namespace promtact::sandbox {
 bool stop_process_tree(int keeper);
 /// Children first.
 void continue_process_tree(int keeper);
-/// See chaos::Sandbox::interrupt().
+/// See Sandbox::interrupt().
 void interrupt_program(int keeper, int signal);
 /// Whether the program's process group has stopped to use the terminal. `program` is its pid in
 /// our namespace.

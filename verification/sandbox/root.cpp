@@ -183,7 +183,7 @@ Result<void> Root::check_program(
 }
 
 Result<void> Root::mount(
-    const chaos::Machine& machine, const netns::Namespace& where, std::span<const Share> shares,
+    const Machine& machine, const netns::Namespace& where, std::span<const Share> shares,
     KeptLayer* kept) const {
     const std::vector<Share> all = rooted::with_system_files({shares.begin(), shares.end()});
     return machine.run(where, [&]() -> Result<void> {

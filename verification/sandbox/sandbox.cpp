@@ -15,12 +15,12 @@
 #include <unistd.h>
 
 #include <promtact/base/os/kill_point.hpp>
-#include <promtact/sandbox/sandbox.hpp>
 #include <promtact/sandbox/pid_namespace.hpp>
+#include <promtact/sandbox/sandbox.hpp>
 
 #include "process_tree_internal.hpp"
 
-namespace promtact::chaos {
+namespace promtact::sandbox {
 namespace {
 
 // Works from the background too.
@@ -152,4 +152,4 @@ process::Options foreground(std::vector<std::string> argv) {
     return {.argv = std::move(argv), .input = ""};
 }
 
-} // namespace promtact::chaos
+} // namespace promtact::sandbox

@@ -12,10 +12,11 @@ foreach(file IN LISTS files)
 endforeach()
 file(CONFIGURE OUTPUT specification.inc CONTENT "@table@" @ONLY)
 
-promtact_library(model UNIT verification/tla/runner
-  SOURCES runner/checks.cpp runner/report.cpp runner/runner.cpp runner/tlc_output.cpp trace/recorder.cpp trace/traces.cpp
+promtact_library(tla UNIT verification/tla
+  SOURCES runner/checks.cpp runner/report.cpp runner/runner.cpp runner/tlc_output.cpp trace/recorder.cpp
+    trace/traces.cpp
   DEPENDS promtact::base PRIVATE promtact::engine promtact::raft fmt::fmt)
-target_include_directories(promtact_model PRIVATE "${CMAKE_CURRENT_BINARY_DIR}")
-promtact_cold(promtact_model)
-promtact_test(model FILES runner/model_test.cpp DEPENDS promtact::model)
-promtact_fuzz(model runner/tlc_output_fuzz.cpp DEPENDS promtact::model)
+target_include_directories(promtact_tla PRIVATE "${CMAKE_CURRENT_BINARY_DIR}")
+promtact_cold(promtact_tla)
+promtact_test(tla FILES runner/model_test.cpp DEPENDS promtact::tla)
+promtact_fuzz(tla runner/tlc_output_fuzz.cpp DEPENDS promtact::tla)

@@ -11,8 +11,8 @@
 
 #include <gtest/gtest.h>
 
-#include <promtact/base/storage/storage_directory.hpp>
 #include <promtact/base/os/sys.hpp>
+#include <promtact/base/storage/storage_directory.hpp>
 #include <promtact/wal/loop_log.hpp>
 
 #include "temporary_directory.hpp"

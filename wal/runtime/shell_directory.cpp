@@ -14,11 +14,11 @@
 #include <linux/magic.h>
 
 #include <promtact/base/assert.hpp>
-#include <promtact/base/storage/directory_lock.hpp>
-#include <promtact/base/storage/directory_owner.hpp>
 #include <promtact/base/file_storage.hpp>
 #include <promtact/base/os/huge_pages.hpp>
 #include <promtact/base/os/sys.hpp>
+#include <promtact/base/storage/directory_lock.hpp>
+#include <promtact/base/storage/directory_owner.hpp>
 #include <promtact/uring/fua.hpp>
 #include <promtact/uring/uring_storage.hpp>
 

@@ -9,9 +9,9 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <promtact/base/error_text.hpp>
 #include <promtact/base/host/block_device.hpp>
 #include <promtact/base/host/disk_watch.hpp>
-#include <promtact/base/error_text.hpp>
 #include <promtact/wal/log.hpp>
 
 #include "temporary_directory.hpp"

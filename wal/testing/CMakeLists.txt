@@ -1,9 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright the Promtact authors
-#
-# The enumeration of crash images: a library, since a gate runs it too.
-promtact_library(wal_crash UNIT wal SOURCES ../crash_harness/crash_harness.cpp DEPENDS promtact::wal)
-
 if(NOT PROMTACT_KERNEL)
   return()
 endif()

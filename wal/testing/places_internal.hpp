@@ -9,8 +9,8 @@
 #include <utility>
 #include <vector>
 
-#include <promtact/base/storage/disk_model.hpp>
 #include <promtact/base/file_storage.hpp>
+#include <promtact/base/storage/disk_model.hpp>
 #include <promtact/uring/uring_storage.hpp>
 #include <promtact/wal/fault_storage.hpp>
 #include <promtact/wal/memory_storage.hpp>

@@ -8,9 +8,9 @@
 
 #include <link.h>
 
-#include <promtact/trace/file_inputs.hpp>
 #include <promtact/base/os/process.hpp>
 #include <promtact/base/trace_hash.hpp>
+#include <promtact/trace/file_inputs.hpp>
 
 #include "build_identity_internal.hpp"
 

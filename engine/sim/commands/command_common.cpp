@@ -17,9 +17,9 @@
 #include <promtact/sim/crash.hpp>
 
 #include "command_common_internal.hpp"
+#include "program/program_internal.hpp"
 #include "run/crash_handler_internal.hpp"
 #include "run/crash_probe_internal.hpp"
-#include "program/program_internal.hpp"
 #include "run/step_watch_internal.hpp"
 
 namespace promtact::sim {

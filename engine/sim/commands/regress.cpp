@@ -12,22 +12,22 @@
 #include <fmt/format.h>
 
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/os/list_directory.hpp>
 #include <promtact/base/numbers.hpp>
+#include <promtact/base/os/list_directory.hpp>
 #include <promtact/base/os/read_file.hpp>
 #include <promtact/base/text/shell_word.hpp>
 #include <promtact/sim/crash.hpp>
 #include <promtact/sim/twin.hpp>
 
-#include "run/active_time_internal.hpp"
 #include "command_common_internal.hpp"
-#include "sweep/coverage_internal.hpp"
-#include "run/link_order_internal.hpp"
 #include "node/progress_internal.hpp"
-#include "run/processes_internal.hpp"
 #include "program_arguments_internal.hpp"
 #include "report/report_internal.hpp"
+#include "run/active_time_internal.hpp"
+#include "run/link_order_internal.hpp"
+#include "run/processes_internal.hpp"
 #include "shrink/small_case_internal.hpp"
+#include "sweep/coverage_internal.hpp"
 
 namespace promtact::sim {
 namespace {

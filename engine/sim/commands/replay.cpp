@@ -7,18 +7,18 @@
 
 #include <promtact/base/os/read_file.hpp>
 #include <promtact/base/text/shell_word.hpp>
-#include <promtact/consistency/operators.hpp>
 #include <promtact/cli/outputs.hpp>
+#include <promtact/consistency/operators.hpp>
 #include <promtact/sim/crash.hpp>
 #include <promtact/sim/shrink.hpp>
 #include <promtact/sim/viewer.hpp>
 
 #include "command_common_internal.hpp"
-#include "sweep/coverage_internal.hpp"
 #include "exhaustive_internal.hpp"
 #include "program_arguments_internal.hpp"
-#include "run/step_watch_internal.hpp"
 #include "report/suspects_internal.hpp"
+#include "run/step_watch_internal.hpp"
+#include "sweep/coverage_internal.hpp"
 
 namespace promtact::sim {
 namespace {

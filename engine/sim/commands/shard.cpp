@@ -9,8 +9,8 @@
 
 #include <fmt/format.h>
 
-#include <promtact/base/os/env.hpp>
 #include <promtact/base/numbers.hpp>
+#include <promtact/base/os/env.hpp>
 
 #include "shard_internal.hpp"
 

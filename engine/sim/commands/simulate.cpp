@@ -11,9 +11,9 @@
 #include <promtact/sim/viewer.hpp>
 
 #include "program_arguments_internal.hpp"
-#include "shrink/small_case_internal.hpp"
-#include "run/step_watch_internal.hpp"
 #include "report/suspects_internal.hpp"
+#include "run/step_watch_internal.hpp"
+#include "shrink/small_case_internal.hpp"
 
 namespace promtact::sim {
 namespace {

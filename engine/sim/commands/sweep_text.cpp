@@ -8,10 +8,10 @@
 #include <promtact/sim/protocol.hpp>
 #include <promtact/sim/run.hpp>
 
-#include "sweep/coverage_internal.hpp"
-#include "sweep/failure_groups_internal.hpp"
 #include "program/program_internal.hpp"
 #include "report/report_internal.hpp"
+#include "sweep/coverage_internal.hpp"
+#include "sweep/failure_groups_internal.hpp"
 #include "sweep_text_internal.hpp"
 
 namespace promtact::sim {

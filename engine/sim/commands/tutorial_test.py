@@ -15,7 +15,7 @@ import subprocess
 import sys
 import tempfile
 
-PAGE = (pathlib.Path(__file__).parents[2] / "docs/simulate/cpp.md").read_text()
+PAGE = (pathlib.Path(__file__).parents[3] / "docs/simulate/cpp.md").read_text()
 TREE = pathlib.Path(sys.argv[1]).resolve()
 SOURCE = pathlib.Path("register.hpp")
 WITHOUT_FAULTS = """sed '/"type"/d' scenario.json > calm.json"""

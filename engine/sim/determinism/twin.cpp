@@ -8,10 +8,10 @@
 
 #include "heap_shuffle_internal.hpp"
 #include "host_inputs_internal.hpp"
-#include "run/link_order_internal.hpp"
 #include "program/program_internal.hpp"
-#include "sweep/slow_network_internal.hpp"
+#include "run/link_order_internal.hpp"
 #include "run/step_watch_internal.hpp"
+#include "sweep/slow_network_internal.hpp"
 
 namespace promtact::sim {
 namespace {

@@ -5,8 +5,8 @@
 #include <string>
 #include <utility>
 
-#include "run/call_log_internal.hpp"
 #include "host_internal.hpp"
+#include "run/call_log_internal.hpp"
 #include "server_internal.hpp"
 
 namespace promtact::sim {

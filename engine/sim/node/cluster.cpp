@@ -7,9 +7,9 @@
 
 #include "host_internal.hpp"
 #include "invariants_internal.hpp"
-#include "supervisor/supervisor_internal.hpp"
 #include "read_coverage_internal.hpp"
 #include "server_internal.hpp"
+#include "supervisor/supervisor_internal.hpp"
 
 namespace promtact::sim::detail {
 namespace {
@@ -101,12 +101,14 @@ class NodeCluster {
     void take_case(const Case& run);
     [[nodiscard]] Revision revision() const { return revision_; }
     /// Only a run with operations, eventual properties or convergence has one.
-    [[nodiscard]] program::Oversight* oversight() { return oversight_ ? &*oversight_ : nullptr; }
+    [[nodiscard]] program::RunSupervisor* oversight() {
+        return oversight_ ? &*oversight_ : nullptr;
+    }
     void end_step();
 
   private:
     Revision revision_ = Revision::current;
-    std::optional<program::Oversight> oversight_{};
+    std::optional<program::RunSupervisor> oversight_{};
     std::optional<program::Kills> kills_{};
     NodeWorld world_;
     std::vector<NodeId> ids_{};
@@ -183,7 +185,7 @@ void watch_properties(NodeEngine& run, NodeCluster& cluster, const NodeOptions<N
 /// The engine checks that the predicate comes to hold, and the oversight that it stays true.
 void expect_predicate(
     NodeEngine& run, NodeCluster& cluster, const NodeOptions<NodeBase>::Property& property) {
-    program::Oversight& oversight = *cluster.oversight();
+    program::RunSupervisor& oversight = *cluster.oversight();
     const auto reason = std::make_shared<std::string>(); // shared by the two functions
     const auto holds = [&cluster, &oversight, property, reason] {
         const Holds result = oversight.on_members(property);
@@ -316,7 +318,7 @@ start_nodes(const std::shared_ptr<const Parts<NodeCluster>>& parts, const Case& 
     std::unique_ptr<NodeCluster> cluster = parts->make(run.scenario);
     cluster->take_case(run);
     NodeWorld& world = cluster->world();
-    program::Oversight* oversight = cluster->oversight();
+    program::RunSupervisor* oversight = cluster->oversight();
     auto nodes = with_later_answers(
         std::make_unique<TypedSession<NodeCluster>>(parts, run, std::move(cluster)),
         world.later_answers, world.calls.get());

@@ -15,7 +15,8 @@ import unittest
 
 FIXTURE = str(pathlib.Path(sys.argv.pop(1)).resolve())
 HERE = pathlib.Path(__file__).resolve().parent
-TEMPLATE = json.loads((HERE.parent / "skeleton/register/scenario.json.in").read_text())
+TEMPLATE = json.loads(
+    (HERE.parents[2] / "harness/templates/register/scenario.json.in").read_text())
 CLIENTS = TEMPLATE["workload"]
 
 

@@ -8,11 +8,11 @@
 
 #include <promtact/sim/workloads.hpp>
 
-#include "sweep/coverage_internal.hpp"
 #include "host_internal.hpp"
 #include "invariants_internal.hpp"
-#include "supervisor/kills_internal.hpp"
 #include "server_internal.hpp"
+#include "supervisor/kills_internal.hpp"
+#include "sweep/coverage_internal.hpp"
 
 namespace promtact::sim {
 namespace {

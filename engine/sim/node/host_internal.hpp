@@ -18,13 +18,13 @@
 
 #include <promtact/sim/node.hpp>
 
-#include "run/call_log_internal.hpp"
+#include "determinism/host_inputs_internal.hpp"
 #include "disk_internal.hpp"
 #include "fiber_internal.hpp"
-#include "determinism/host_inputs_internal.hpp"
 #include "later_answers_internal.hpp"
 #include "outcomes_internal.hpp"
 #include "progress_internal.hpp"
+#include "run/call_log_internal.hpp"
 #include "supervisor_internal.hpp"
 
 namespace promtact::sim::program {

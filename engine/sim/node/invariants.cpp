@@ -7,8 +7,8 @@
 
 #include <fmt/format.h>
 
-#include "sweep/coverage_internal.hpp"
 #include "invariants_internal.hpp"
+#include "sweep/coverage_internal.hpp"
 
 namespace promtact::sim::detail {
 namespace {

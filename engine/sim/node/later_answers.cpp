@@ -7,9 +7,9 @@
 
 #include <promtact/base/assert.hpp>
 
-#include "run/forwarding_session_internal.hpp"
 #include "later_answers_internal.hpp"
 #include "outcomes_internal.hpp"
+#include "run/forwarding_session_internal.hpp"
 
 namespace promtact::sim::detail {
 namespace {

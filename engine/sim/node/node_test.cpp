@@ -293,7 +293,7 @@ TEST(Workload, ControlsTheShareAndSuccessOfCompareAndSets) {
 }
 
 TEST(GoogleTestHelper, TheRegisterTemplatePasses) {
-    const auto file = test_build_path("harness/templates/register/scenario.json");
+    const auto file = test_build_path("engine/sim/skeleton/register/scenario.json");
     const Protocol abd = node_protocol<abd::Register>("@PROJECT@", {.answer_within = 75});
     EXPECT_TRUE(sweep_passes(abd, file, {"--seeds", "10"}));
     EXPECT_FALSE(sweep_passes(abd, "absent.json"));

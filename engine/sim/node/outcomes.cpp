@@ -2,8 +2,8 @@
 // Copyright the Promtact authors
 #include <fmt/format.h>
 
-#include "run/call_log_internal.hpp"
 #include "outcomes_internal.hpp"
+#include "run/call_log_internal.hpp"
 
 namespace promtact::sim::detail {
 namespace {

@@ -7,8 +7,8 @@
 
 #include <promtact/base/assert.hpp>
 
-#include "run/forwarding_session_internal.hpp"
 #include "progress_internal.hpp"
+#include "run/forwarding_session_internal.hpp"
 
 namespace promtact::sim::detail {
 namespace {

@@ -8,8 +8,8 @@
 #include <promtact/sim/operations.hpp>
 #include <promtact/sim/run.hpp>
 
-#include "sweep/coverage_internal.hpp"
 #include "read_coverage_internal.hpp"
+#include "sweep/coverage_internal.hpp"
 
 namespace promtact::sim::detail {
 

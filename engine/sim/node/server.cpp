@@ -10,16 +10,16 @@
 #include <fmt/format.h>
 
 #include <promtact/base/atomic_file.hpp>
-#include <promtact/base/text/base64.hpp>
 #include <promtact/base/error_text.hpp>
+#include <promtact/base/text/base64.hpp>
 #include <promtact/base/text/json_line.hpp>
 #include <promtact/base/unique_fd.hpp>
 #include <promtact/cli/word.hpp>
 #include <promtact/sim/program_wire.hpp>
 #include <promtact/sim/workloads.hpp>
 
-#include "supervisor/operator_internal.hpp"
 #include "server_internal.hpp"
+#include "supervisor/operator_internal.hpp"
 
 namespace promtact::sim::detail {
 namespace {

@@ -13,8 +13,8 @@
 
 #include "audit_cache_internal.hpp"
 #include "failure_text_internal.hpp"
-#include "run_internal.hpp"
 #include "run/step_watch_internal.hpp"
+#include "run_internal.hpp"
 
 namespace promtact::sim::program {
 namespace {

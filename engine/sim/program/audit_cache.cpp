@@ -11,9 +11,9 @@
 #include <unistd.h>
 
 #include <promtact/base/atomic_file.hpp>
+#include <promtact/base/host/procfs.hpp>
 #include <promtact/base/os/env.hpp>
 #include <promtact/base/os/process.hpp>
-#include <promtact/base/host/procfs.hpp>
 #include <promtact/base/os/read_file.hpp>
 #include <promtact/base/unique_fd.hpp>
 

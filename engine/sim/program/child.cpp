@@ -21,9 +21,9 @@
 #include <promtact/base/os/env.hpp>
 #include <promtact/sim/program_wire.hpp>
 
-#include "run/active_time_internal.hpp"
 #include "child_internal.hpp"
 #include "determinism/host_inputs_internal.hpp"
+#include "run/active_time_internal.hpp"
 #include "run/step_watch_internal.hpp"
 
 namespace promtact::sim::program {

@@ -12,11 +12,11 @@
 #include <string_view>
 #include <vector>
 
-#include <promtact/trace/clock_tracer.hpp>
-#include <promtact/trace/file_inputs.hpp>
 #include <promtact/base/os/process.hpp>
 #include <promtact/base/result.hpp>
 #include <promtact/base/unique_fd.hpp>
+#include <promtact/trace/clock_tracer.hpp>
+#include <promtact/trace/file_inputs.hpp>
 
 #include "confinement_internal.hpp"
 

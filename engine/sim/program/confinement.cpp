@@ -13,8 +13,8 @@
 
 #include <fmt/format.h>
 
-#include <promtact/base/os/pass_descriptor.hpp>
 #include <promtact/base/host/procfs.hpp>
+#include <promtact/base/os/pass_descriptor.hpp>
 
 #include "confinement_internal.hpp"
 

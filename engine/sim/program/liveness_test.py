@@ -6,8 +6,8 @@ import os
 import random
 import unittest
 
-from oversight_test import VACUOUS, Verdicts, do
 from program_test import NODE
+from supervisor_test import VACUOUS, Verdicts, do
 
 SEED = int(os.environ.get("PROMTACT_TEST_SEED", "1"))
 STRATEGIES = ("random", "swarm", "pct", "guided")

@@ -13,10 +13,10 @@
 #include <promtact/cli/word.hpp>
 #include <promtact/sim/workloads.hpp>
 
-#include "supervisor/kills_internal.hpp"
 #include "node/host_internal.hpp"
 #include "own_workload_internal.hpp"
 #include "run_internal.hpp"
+#include "supervisor/kills_internal.hpp"
 
 namespace promtact::sim::program {
 namespace {

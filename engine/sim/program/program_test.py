@@ -23,7 +23,7 @@ PROMTACT = pathlib.Path(sys.argv.pop(1)).resolve()
 SHIFTS_CLOCKS = platform.machine() == "x86_64"
 if not SHIFTS_CLOCKS:
     os.environ["PROMTACT_SKIP_CLOCK_CHECK"] = "1"
-HELPER = pathlib.Path(__file__).resolve().parents[1] / "packages/python/promtact_node/__init__.py"
+HELPER = pathlib.Path(__file__).resolve().parents[2] / "runtimes/python/promtact_node/__init__.py"
 NODE = "-- python3 -S node.py"
 RING = """
 def on_start(self):

@@ -7,10 +7,10 @@
 
 #include <fmt/format.h>
 
-#include <promtact/base/os/env.hpp>
 #include <promtact/base/host/job_limits.hpp>
-#include <promtact/trace/registers.hpp>
+#include <promtact/base/os/env.hpp>
 #include <promtact/sim/packages.hpp>
+#include <promtact/trace/registers.hpp>
 
 #include "run/forwarding_session_internal.hpp"
 #include "run_internal.hpp"

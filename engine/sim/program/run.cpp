@@ -14,8 +14,8 @@
 #include <promtact/cli/word.hpp>
 
 #include "failure_text_internal.hpp"
-#include "run_internal.hpp"
 #include "run/step_watch_internal.hpp"
+#include "run_internal.hpp"
 
 namespace promtact::sim::program {
 namespace {

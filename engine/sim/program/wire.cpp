@@ -6,10 +6,10 @@
 
 #include <fmt/format.h>
 
-#include <promtact/base/text/base64.hpp>
-#include <promtact/base/text/json_line.hpp>
 #include <promtact/base/storage/model_storage.hpp>
 #include <promtact/base/text.hpp>
+#include <promtact/base/text/base64.hpp>
+#include <promtact/base/text/json_line.hpp>
 #include <promtact/cli/word.hpp>
 #include <promtact/sim/program_wire.hpp>
 

@@ -7,11 +7,11 @@
 #include <promtact/base/numbers.hpp>
 #include <promtact/sim/protocol.hpp>
 
-#include "sweep/coverage_internal.hpp"
 #include "folds_internal.hpp"
 #include "report_internal.hpp"
 #include "stall_internal.hpp"
 #include "suspects_internal.hpp"
+#include "sweep/coverage_internal.hpp"
 
 namespace promtact::sim {
 namespace {

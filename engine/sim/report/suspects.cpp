@@ -20,12 +20,12 @@
 #include <promtact/cli/long_run.hpp>
 #include <promtact/sim/apart.hpp>
 
-#include "shrink/cpu_time_internal.hpp"
-#include "run/forwarding_session_internal.hpp"
 #include "node/progress_internal.hpp"
 #include "program/program_internal.hpp"
 #include "relevance_internal.hpp"
+#include "run/forwarding_session_internal.hpp"
 #include "run/step_watch_internal.hpp"
+#include "shrink/cpu_time_internal.hpp"
 #include "suspects_internal.hpp"
 
 namespace promtact::sim {

@@ -10,8 +10,8 @@
 #include <promtact/base/json_reader.hpp>
 #include <promtact/base/numbers.hpp>
 #include <promtact/base/os/read_file.hpp>
-#include <promtact/engine/adapter_errors.hpp>
 #include <promtact/cli/word.hpp>
+#include <promtact/engine/adapter_errors.hpp>
 #include <promtact/sim/check_scenario.hpp>
 #include <promtact/sim/run.hpp>
 

@@ -6,8 +6,8 @@
 
 #include <promtact/base/assert.hpp>
 
-#include "shrink/case_edits_internal.hpp"
 #include "link_order_internal.hpp"
+#include "shrink/case_edits_internal.hpp"
 
 namespace promtact::sim {
 namespace {

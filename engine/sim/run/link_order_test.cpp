@@ -12,8 +12,8 @@
 #include <promtact/sim/node.hpp>
 #include <promtact/sim/shrink.hpp>
 
-#include "shrink/simpler_scenario_internal.hpp"
 #include "link_order_internal.hpp"
+#include "shrink/simpler_scenario_internal.hpp"
 #include "sweep/slow_network_internal.hpp"
 
 namespace promtact::sim {

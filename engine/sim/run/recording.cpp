@@ -4,19 +4,19 @@
 #include <array>
 #include <functional>
 
-#include <promtact/base/text/json_items.hpp>
-#include <promtact/base/text/json_writer.hpp>
 #include <promtact/base/numbers.hpp>
 #include <promtact/base/os/read_file.hpp>
+#include <promtact/base/text/json_items.hpp>
+#include <promtact/base/text/json_writer.hpp>
 #include <promtact/scenario/read_scenario.hpp>
 #include <promtact/sim/crash.hpp>
 #include <promtact/sim/event_log.hpp>
 #include <promtact/sim/protocol.hpp>
 #include <promtact/sim/recording.hpp>
 
-#include "shrink/case_edits_internal.hpp"
 #include "program/program_internal.hpp"
 #include "report/report_internal.hpp"
+#include "shrink/case_edits_internal.hpp"
 
 namespace promtact::sim {
 namespace {

@@ -13,14 +13,14 @@
 #include <promtact/sim/protocol.hpp>
 #include <promtact/sim/run.hpp>
 
-#include "sweep/coverage_internal.hpp"
 #include "crash_handler_internal.hpp"
-#include "disk_recorder_internal.hpp"
 #include "determinism/host_inputs_internal.hpp"
+#include "disk_recorder_internal.hpp"
 #include "link_order_internal.hpp"
 #include "node/progress_internal.hpp"
-#include "sweep/slow_network_internal.hpp"
 #include "step_watch_internal.hpp"
+#include "sweep/coverage_internal.hpp"
+#include "sweep/slow_network_internal.hpp"
 
 namespace promtact::sim {
 namespace {

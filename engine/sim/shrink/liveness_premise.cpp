@@ -6,8 +6,8 @@
 #include "case_edits_internal.hpp"
 #include "liveness_premise_internal.hpp"
 #include "node/progress_internal.hpp"
-#include "sweep/slow_network_internal.hpp"
 #include "report/stall_internal.hpp"
+#include "sweep/slow_network_internal.hpp"
 
 namespace promtact::sim {
 namespace {

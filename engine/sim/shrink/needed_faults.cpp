@@ -11,11 +11,11 @@
 
 #include "case_edits_internal.hpp"
 #include "cpu_time_internal.hpp"
-#include "sweep/fault_draws_internal.hpp"
-#include "run/link_order_internal.hpp"
 #include "needed_faults_internal.hpp"
 #include "program/program_internal.hpp"
+#include "run/link_order_internal.hpp"
 #include "small_case_internal.hpp"
+#include "sweep/fault_draws_internal.hpp"
 
 namespace promtact::sim {
 namespace {

@@ -16,10 +16,10 @@
 #include <promtact/sim/shrink.hpp>
 
 #include "case_edits_internal.hpp"
-#include "run/link_order_internal.hpp"
-#include "scaled_scenarios_internal.hpp"
 #include "node/progress_internal.hpp"
 #include "program/program_internal.hpp"
+#include "run/link_order_internal.hpp"
+#include "scaled_scenarios_internal.hpp"
 
 namespace promtact::sim {
 namespace {
@@ -69,7 +69,7 @@ bool fails_final_check(const Case& run, const RunReport& report) {
            report.clients.history.verdict != HistoryReport::Verdict::broken;
 }
 
-Miniatures::Miniatures(
+ScaledScenarios::ScaledScenarios(
     const Protocol& protocol, const Scenario& scenario, const StrategyOptions& strategy,
     const SweepFailure& failure)
     : protocol_(protocol), strategy_(strategy), failure_(failure),
@@ -93,7 +93,7 @@ Miniatures::Miniatures(
     }
 }
 
-Case Miniatures::next_case(const Miniature& one) const {
+Case ScaledScenarios::next_case(const Miniature& one) const {
     constexpr std::uint64_t steps_per_fault = 6; // with more faults, nothing else happens
     StrategyOptions strategy = strategy_;
     strategy.faults = static_cast<std::uint32_t>(
@@ -103,14 +103,14 @@ Case Miniatures::next_case(const Miniature& one) const {
     return plan(strategy, one.scenario, protocol_, failure_.seed + one.seeds);
 }
 
-bool Miniatures::is_other_error(const Outcome& outcome) const {
+bool ScaledScenarios::is_other_error(const Outcome& outcome) const {
     return (outcome.verdict == engine::Verdict::error || program::is_hang(outcome)) &&
            !same_failure(outcome, failure_.outcome);
 }
 
 /// Code that was not written for so few nodes may crash, or look for a peer forever. That must not
 /// end the shrinking, so a child process tries it first.
-bool Miniatures::survives(const Scenario& scenario) const {
+bool ScaledScenarios::survives(const Scenario& scenario) const {
     if (protocol_.name.starts_with(program::name_prefix)) return true; // it has its own processes
     const auto probe = [&](const Tell& tell) {
         const UniqueFd null(::open("/dev/null", O_WRONLY | O_CLOEXEC));
@@ -128,7 +128,7 @@ bool Miniatures::survives(const Scenario& scenario) const {
     return child && !child->told.empty();
 }
 
-std::optional<Case> Miniatures::try_next() {
+std::optional<Case> ScaledScenarios::try_next() {
     PROMTACT_ASSERT(!all_.empty());
     Miniature& one = *std::ranges::min_element(all_, {}, [](const Miniature& other) {
         return (other.seeds + 1) * cost_of_run(other.scenario);

@@ -23,10 +23,10 @@ bool fails_final_check(const Case& run, const RunReport& report);
 
 /// Tries seeds of all miniatures of a scenario. Each gets the same share of the work, so the
 /// smallest get the most seeds.
-class Miniatures {
+class ScaledScenarios {
   public:
     /// Lifetime: the protocol and the failure outlive it.
-    Miniatures(
+    ScaledScenarios(
         const Protocol& protocol, const Scenario& scenario, const StrategyOptions& strategy,
         const SweepFailure& failure);
 

@@ -12,11 +12,11 @@
 
 #include "case_edits_internal.hpp"
 #include "idle_gaps_internal.hpp"
-#include "run/link_order_internal.hpp"
 #include "liveness_premise_internal.hpp"
 #include "minimise_internal.hpp"
 #include "numbers_internal.hpp"
 #include "request_plan_internal.hpp"
+#include "run/link_order_internal.hpp"
 #include "shrink_once_internal.hpp"
 #include "shrink_workload_internal.hpp"
 

@@ -9,9 +9,9 @@
 #include <promtact/sim/run.hpp>
 
 #include "case_edits_internal.hpp"
-#include "run/link_order_internal.hpp"
 #include "liveness_premise_internal.hpp"
 #include "numbers_internal.hpp"
+#include "run/link_order_internal.hpp"
 #include "shrink_once_internal.hpp"
 
 namespace promtact::sim {

@@ -11,9 +11,9 @@
 #include <promtact/base/text/shell_word.hpp>
 #include <promtact/sim/crash.hpp>
 
+#include "report/suspects_internal.hpp"
 #include "run/processes_internal.hpp"
 #include "small_case_internal.hpp"
-#include "report/suspects_internal.hpp"
 
 namespace promtact::sim {
 namespace {

@@ -7,16 +7,16 @@
 
 #include "case_edits_internal.hpp"
 #include "cpu_time_internal.hpp"
-#include "run/link_order_internal.hpp"
 #include "liveness_premise_internal.hpp"
-#include "scaled_scenarios_internal.hpp"
 #include "node/progress_internal.hpp"
 #include "program/child_internal.hpp"
 #include "program/program_internal.hpp"
+#include "run/link_order_internal.hpp"
+#include "scaled_scenarios_internal.hpp"
 #include "shrink_once_internal.hpp"
 #include "simpler_scenario_internal.hpp"
-#include "sweep/slow_network_internal.hpp"
 #include "smallest_failure_internal.hpp"
+#include "sweep/slow_network_internal.hpp"
 
 namespace promtact::sim {
 namespace {
@@ -86,7 +86,7 @@ class Smallest {
 
   private:
     void try_miniatures(const Start& first, ShrinkReport& best) {
-        Miniatures miniatures(protocol_, first.scenario, strategy_, first.failure);
+        ScaledScenarios miniatures(protocol_, first.scenario, strategy_, first.failure);
         const auto end = std::min(budget_.time, processor_time() - begin_ + budget_.time / 10);
         const auto is_done = [&] {
             if (best.finished)

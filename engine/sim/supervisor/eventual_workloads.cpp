@@ -10,8 +10,8 @@
 #include <promtact/sim/program_wire.hpp>
 #include <promtact/sim/workloads.hpp>
 
-#include "run/call_log_internal.hpp"
 #include "eventual_workloads_internal.hpp"
+#include "run/call_log_internal.hpp"
 
 namespace promtact::sim::program {
 namespace {

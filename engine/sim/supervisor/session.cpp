@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// The session that ends a run for what its Oversight finds.
+// The session that ends a run for what its RunSupervisor finds.
 #include <utility>
 
 #include "run/forwarding_session_internal.hpp"
@@ -12,7 +12,7 @@ namespace {
 
 class OversightSession final : public ForwardingSession {
   public:
-    OversightSession(std::unique_ptr<Session> nodes, Oversight* oversight, Kills* kills)
+    OversightSession(std::unique_ptr<Session> nodes, RunSupervisor* oversight, Kills* kills)
         : ForwardingSession(std::move(nodes)), oversight_(oversight), kills_(kills) {
         OversightSession::edit_fates(nullptr);
         OversightSession::observe(nullptr);
@@ -63,7 +63,7 @@ class OversightSession final : public ForwardingSession {
              engine::Violation{breach.property, breach.broken, at}});
     }
 
-    Oversight* oversight_;
+    RunSupervisor* oversight_;
     Kills* kills_;
     std::optional<engine::RunPlace> conflict_at_{};
 };
@@ -71,7 +71,7 @@ class OversightSession final : public ForwardingSession {
 } // namespace
 
 std::unique_ptr<Session>
-with_oversight(std::unique_ptr<Session> inner, Oversight* oversight, Kills* kills) {
+with_oversight(std::unique_ptr<Session> inner, RunSupervisor* oversight, Kills* kills) {
     if (oversight == nullptr && kills == nullptr) return inner;
     return std::make_unique<OversightSession>(std::move(inner), oversight, kills);
 }

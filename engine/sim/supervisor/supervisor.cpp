@@ -52,13 +52,13 @@ constexpr std::string_view operation_advice =
 
 } // namespace
 
-Oversight::Oversight(const NodeOptions<NodeBase>& options, const Case& run)
+RunSupervisor::RunSupervisor(const NodeOptions<NodeBase>& options, const Case& run)
     : options_(options), quiet_(run, options.within) {
     for (const auto& property : options.eventually)
         if (!property.holds) observed_.try_emplace(property.name, property.name, quiet_);
 }
 
-void Oversight::attach(detail::ClusterAccess cluster) {
+void RunSupervisor::attach(detail::ClusterAccess cluster) {
     cluster_ = std::move(cluster);
     const Scenario& scenario = cluster_.world->scenario;
     const std::set<NodeId> initial = initial_members(options_, scenario);
@@ -72,7 +72,7 @@ void Oversight::attach(detail::ClusterAccess cluster) {
 }
 
 /// Goals are what a sweep requires of all its runs together.
-void Oversight::declare_goal(const std::string& operation) {
+void RunSupervisor::declare_goal(const std::string& operation) {
     const Scenario& scenario = cluster_.world->scenario;
     const bool planned = draws_operations(scenario) || is_scripted(scenario, operation);
     const bool waived = setting_of(scenario, std::string(nemesis_setting), 1) == 0;
@@ -84,7 +84,7 @@ void Oversight::declare_goal(const std::string& operation) {
     cluster_.world->goals->declare(goal, waived);
 }
 
-Tried Oversight::operate(const Operation& operation, std::uint64_t times) {
+Tried RunSupervisor::operate(const Operation& operation, std::uint64_t times) {
     const auto type =
         std::ranges::find(options_.operations, operation.word, &AdminOperationType::name);
     PROMTACT_ASSERT(type != options_.operations.end());
@@ -101,7 +101,7 @@ Tried Oversight::operate(const Operation& operation, std::uint64_t times) {
     return tried;
 }
 
-detail::Admission Oversight::admit(NodeId node, const Request& request, bool changes) {
+detail::Admission RunSupervisor::admit(NodeId node, const Request& request, bool changes) {
     using detail::Admission;
     if (!note_.empty()) return Admission::withheld;
     const Admission admission = request.client == detail::supervisor_client
@@ -111,12 +111,12 @@ detail::Admission Oversight::admit(NodeId node, const Request& request, bool cha
     return admission;
 }
 
-void Oversight::answered(const engine::ClientAnswer& answer) {
+void RunSupervisor::answered(const engine::ClientAnswer& answer) {
     members_->answered(answer);
     if (convergence_) convergence_->answered(answer);
 }
 
-void Oversight::crashed(NodeId node) {
+void RunSupervisor::crashed(NodeId node) {
     operator_->crashed(node);
     ledger_.crashed(node.value());
     quiet_.disturb(cluster_.world->now());
@@ -126,7 +126,7 @@ void Oversight::crashed(NodeId node) {
 }
 
 /// A note enters the trace and its hash as a request that no node gets.
-void Oversight::trace_notes() {
+void RunSupervisor::trace_notes() {
     for (auto& [node, text] : std::exchange(notes_, {})) {
         if (!cluster_.runs(node)) continue;
         note_ = std::move(text);
@@ -135,7 +135,7 @@ void Oversight::trace_notes() {
     note_.clear();
 }
 
-void Oversight::excuse_operations() {
+void RunSupervisor::excuse_operations() {
     if (quiet_.follows_fault(cluster_.world->now())) ledger_.network_failed();
     for (std::uint32_t id = 1; id <= cluster_.world->scenario.nodes; ++id) {
         const std::optional<std::uint64_t> term = cluster_.host(NodeId(id)).leader_term();
@@ -143,7 +143,7 @@ void Oversight::excuse_operations() {
     }
 }
 
-PropertyCount Oversight::finish_count() const {
+PropertyCount RunSupervisor::finish_count() const {
     const auto unfinished = ledger_.unfinished();
     std::optional<Step> from = quiet_.since();
     if (from && unfinished) from = std::max(*from, Step(unfinished->since));
@@ -155,7 +155,7 @@ PropertyCount Oversight::finish_count() const {
     return count;
 }
 
-std::optional<Breach> Oversight::overdue_operation() const {
+std::optional<Breach> RunSupervisor::overdue_operation() const {
     const auto unfinished = ledger_.unfinished();
     const PropertyCount count = finish_count();
     const Step now = cluster_.world->now();
@@ -166,13 +166,13 @@ std::optional<Breach> Oversight::overdue_operation() const {
         .property = count.name, .broken = {text, unfinished->accepted ? "accepted" : "postponed"}};
 }
 
-std::optional<Breach> Oversight::last_breach() const {
+std::optional<Breach> RunSupervisor::last_breach() const {
     for (const auto& [name, property] : observed_)
         if (auto found = property.flapping()) return found;
     return overdue_operation();
 }
 
-void Oversight::end_step() {
+void RunSupervisor::end_step() {
     if (offers_ > 0) excuse_operations();
     trace_notes();
     members_->end_step();
@@ -181,7 +181,7 @@ void Oversight::end_step() {
         if (!breach_) breach_ = property.end_step(members_->all(), cluster_.world->now());
 }
 
-Holds Oversight::on_members(const NodeOptions<NodeBase>::Property& property) const {
+Holds RunSupervisor::on_members(const NodeOptions<NodeBase>::Property& property) const {
     // "All nodes agree" must not come true because some of them are hidden.
     std::vector<const NodeBase*> all;
     for (const NodeId id : members_->all())
@@ -189,30 +189,30 @@ Holds Oversight::on_members(const NodeOptions<NodeBase>::Property& property) con
     return std::ranges::count(all, nullptr) > 0 ? Holds(false) : property.holds(all);
 }
 
-bool Oversight::is_undisturbed() const {
+bool RunSupervisor::is_undisturbed() const {
     return !disturbed_ || cluster_.world->now() - *disturbed_ >= options_.within;
 }
 
-void Oversight::keep_true(const NodeOptions<NodeBase>::Property& property) {
+void RunSupervisor::keep_true(const NodeOptions<NodeBase>::Property& property) {
     const std::string name = property.name + " stays true";
     observed_.try_emplace(name, name, quiet_, [this, property] { return on_members(property); });
 }
 
-void Oversight::disturb() {
+void RunSupervisor::disturb() {
     detail::NodeWorld& world = *cluster_.world;
     disturbed_ = world.now();
     quiet_.disturb(world.now());
     if (world.progress) world.progress->operated(world.now());
 }
 
-void Oversight::note_tested(std::string_view operation) {
+void RunSupervisor::note_tested(std::string_view operation) {
     const auto known = coverage_.find(operation);
     if (known == coverage_.end()) return;
     ++known->second.tested;
     if (known->second.accepted > 0) cluster_.world->goals->reach(known->second.goal);
 }
 
-void Oversight::accepted(NodeId node, const detail::Offer& offer) {
+void RunSupervisor::accepted(NodeId node, const detail::Offer& offer) {
     notes_.emplace_back(node, fmt::format("{} {}: accepted", offer.name, json_ids(offer.targets)));
     ledger_.accepted(
         {offer.name, numbers_of(offer.targets), node.value(),
@@ -231,7 +231,7 @@ void Oversight::accepted(NodeId node, const detail::Offer& offer) {
     if (!rest.empty()) members_->replace(rest);
 }
 
-void Oversight::report_members(
+void RunSupervisor::report_members(
     NodeId node, const std::set<NodeId>& members, std::uint64_t version) {
     const consistency::NodeSet before = ledger_.members();
     const consistency::NodeSet after = numbers_of(members);
@@ -244,26 +244,26 @@ void Oversight::report_members(
     notes_.emplace_back(node, "the members are now " + json_ids({members.begin(), members.end()}));
 }
 
-void Oversight::observe(NodeId node, const std::string& property, std::string value) {
+void RunSupervisor::observe(NodeId node, const std::string& property, std::string value) {
     observed_.at(property).observe(node, std::move(value));
 }
 
-engine::FateEditor* Oversight::intercept(engine::FateEditor* editor) {
+engine::FateEditor* RunSupervisor::intercept(engine::FateEditor* editor) {
     editor_ = editor;
     return this;
 }
 
-void Oversight::edit(const engine::FateKey& key, engine::Fate& fate) {
+void RunSupervisor::edit(const engine::FateKey& key, engine::Fate& fate) {
     if (editor_ != nullptr) editor_->edit(key, fate);
     quiet_.note(fate, cluster_.world->now());
 }
 
-EventSink* Oversight::intercept(EventSink* sink) {
+EventSink* RunSupervisor::intercept(EventSink* sink) {
     sink_ = sink == nullptr ? nullptr : std::make_unique<NoteSink>(*sink, note_);
     return sink_.get();
 }
 
-void Oversight::count_properties(std::vector<PropertyCount>& all) const {
+void RunSupervisor::count_properties(std::vector<PropertyCount>& all) const {
     if (convergence_) all.push_back(convergence_->count());
     for (const auto& [name, property] : observed_)
         all.push_back(property.count());

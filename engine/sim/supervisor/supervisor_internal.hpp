@@ -21,10 +21,10 @@
 
 namespace promtact::sim::program {
 
-class Oversight final : public detail::Supervisor, private engine::FateEditor {
+class RunSupervisor final : public detail::Supervisor, private engine::FateEditor {
   public:
     /// Lifetime: the options outlive it.
-    Oversight(const NodeOptions<NodeBase>& options, const Case& run);
+    RunSupervisor(const NodeOptions<NodeBase>& options, const Case& run);
 
     // For the cluster.
     void attach(detail::ClusterAccess cluster) override;
@@ -99,6 +99,6 @@ class Oversight final : public detail::Supervisor, private engine::FateEditor {
 /// Gives the run the verdicts of its oversight and the events of its kills. Lifetime: `inner` owns
 /// both, and either may be nullptr.
 std::unique_ptr<Session>
-with_oversight(std::unique_ptr<Session> inner, Oversight* oversight, Kills* kills);
+with_oversight(std::unique_ptr<Session> inner, RunSupervisor* oversight, Kills* kills);
 
 } // namespace promtact::sim::program

@@ -9,8 +9,8 @@
 #include <algorithm>
 #include <bit>
 
-#include "shrink/case_edits_internal.hpp"
 #include "fault_draws_internal.hpp"
+#include "shrink/case_edits_internal.hpp"
 
 namespace promtact::sim {
 namespace {

@@ -15,7 +15,7 @@ import tempfile
 import unittest
 
 PROMTACT = os.path.abspath(sys.argv.pop(1))
-SCENARIO = pathlib.Path(__file__).parents[2] / "examples/scenarios/paxos.json"
+SCENARIO = pathlib.Path(__file__).parents[3] / "examples/scenarios/paxos.json"
 SWEEP = "./promtact sweep -c paxos.json --strategy swarm --faults 2 --from 7"
 # Open MPI 5 has another launcher, with other names for staying on loopback.
 LOCAL = ("--mca plm isolated --mca oob_tcp_if_include lo"

@@ -8,12 +8,12 @@
 #include <promtact/consistency/operators.hpp>
 #include <promtact/engine/duration.hpp>
 
-#include "shrink/case_edits_internal.hpp"
 #include "coverage_internal.hpp"
-#include "run/link_order_internal.hpp"
 #include "node/host_internal.hpp"
-#include "undecided_seeds_internal.hpp"
+#include "run/link_order_internal.hpp"
+#include "shrink/case_edits_internal.hpp"
 #include "slow_network_internal.hpp"
+#include "undecided_seeds_internal.hpp"
 
 namespace promtact::sim {
 namespace {

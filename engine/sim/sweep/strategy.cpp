@@ -7,9 +7,9 @@
 #include <promtact/sim/aim.hpp>
 #include <promtact/sim/strategy.hpp>
 
-#include "shrink/case_edits_internal.hpp"
 #include "fault_draws_internal.hpp"
 #include "run/link_order_internal.hpp"
+#include "shrink/case_edits_internal.hpp"
 #include "slow_network_internal.hpp"
 
 namespace promtact::sim {

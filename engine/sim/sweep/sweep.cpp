@@ -22,12 +22,12 @@
 #include <promtact/sim/crash.hpp>
 #include <promtact/sim/sweep.hpp>
 
-#include "run/active_time_internal.hpp"
-#include "run/crash_probe_internal.hpp"
 #include "failure_groups_internal.hpp"
-#include "run/processes_internal.hpp"
 #include "program/child_internal.hpp"
 #include "program/program_internal.hpp"
+#include "run/active_time_internal.hpp"
+#include "run/crash_probe_internal.hpp"
+#include "run/processes_internal.hpp"
 #include "sweep_worker_internal.hpp"
 
 namespace promtact::sim {

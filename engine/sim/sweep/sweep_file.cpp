@@ -5,9 +5,9 @@
 #include <algorithm>
 #include <set>
 
-#include <promtact/base/text/json_writer.hpp>
 #include <promtact/base/numbers.hpp>
 #include <promtact/base/os/read_file.hpp>
+#include <promtact/base/text/json_writer.hpp>
 #include <promtact/scenario/read_scenario.hpp>
 #include <promtact/sim/run.hpp>
 #include <promtact/sim/sweep.hpp>

@@ -11,15 +11,15 @@
 #include <promtact/sim/guide.hpp>
 #include <promtact/sim/twin.hpp>
 
-#include "shrink/case_edits_internal.hpp"
 #include "coverage_internal.hpp"
-#include "run/crash_handler_internal.hpp"
 #include "fault_draws_internal.hpp"
-#include "undecided_seeds_internal.hpp"
 #include "program/program_internal.hpp"
-#include "slow_network_internal.hpp"
+#include "run/crash_handler_internal.hpp"
 #include "run/step_watch_internal.hpp"
+#include "shrink/case_edits_internal.hpp"
+#include "slow_network_internal.hpp"
 #include "sweep_worker_internal.hpp"
+#include "undecided_seeds_internal.hpp"
 
 namespace promtact::sim {
 namespace {

@@ -6,8 +6,8 @@
 #include <promtact/sim/clients.hpp>
 
 #include "node/progress_internal.hpp"
-#include "undecided_seeds_internal.hpp"
 #include "slow_network_internal.hpp"
+#include "undecided_seeds_internal.hpp"
 
 namespace promtact::sim {
 

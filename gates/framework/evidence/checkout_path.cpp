@@ -11,9 +11,9 @@
 
 #include <promtact/base/atomic_file.hpp>
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/text/markup.hpp>
 #include <promtact/base/os/read_file.hpp>
 #include <promtact/base/sha256.hpp>
+#include <promtact/base/text/markup.hpp>
 #include <promtact/gates/temp_directory.hpp>
 
 #include "checkout_path_internal.hpp"

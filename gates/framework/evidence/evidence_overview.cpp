@@ -56,7 +56,8 @@ std::string key_result(const Evidence& evidence, const StandingResult& result) {
     return headline_text(evidence, result).value_or({}); // render_readme() reports the error
 }
 
-/// A tier says what a gate needs of a host, which means little for a campaign of tools/release/nightly.
+/// A tier says what a gate needs of a host, which means little for a campaign of
+/// tools/release/nightly.
 std::string area_of(const GateRecord& record) {
     return record.id.starts_with("nightly_") ? "testing" : record.tier;
 }

@@ -11,7 +11,7 @@ std::vector<std::string> folders_of(const GateRecord& record) {
     std::vector<std::string> folders = record.qualifies;
     if (record.kind != RecordKind::gate) return folders;
     folders.push_back("gates/" + record.id);
-    folders.push_back("gates/" + record.tier + "_support"); // shared by the bodies of a tier
+    folders.push_back("gates/support"); // shared by the bodies
     return folders;
 }
 

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <promtact/base/json_reader.hpp>
-#include <promtact/base/text/json_writer.hpp>
-#include <promtact/base/os/list_directory.hpp>
 #include <promtact/base/numbers.hpp>
+#include <promtact/base/os/list_directory.hpp>
 #include <promtact/base/os/read_file.hpp>
+#include <promtact/base/text/json_writer.hpp>
 #include <promtact/gates/scoreboard.hpp>
 
 #include "evidence_files_internal.hpp"

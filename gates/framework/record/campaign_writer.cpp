@@ -10,10 +10,10 @@
 
 #include <promtact/base/atomic_file.hpp>
 #include <promtact/base/clock.hpp>
-#include <promtact/base/storage/directory_owner.hpp>
 #include <promtact/base/os/kill_point.hpp>
 #include <promtact/base/os/list_directory.hpp>
 #include <promtact/base/os/private_files.hpp>
+#include <promtact/base/storage/directory_owner.hpp>
 #include <promtact/gates/campaign.hpp>
 #include <promtact/gates/run_summary.hpp>
 

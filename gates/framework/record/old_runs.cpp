@@ -7,8 +7,8 @@
 #include <promtact/gates/command_words.hpp>
 #include <promtact/gates/origin.hpp>
 
-#include "verdict/findings_internal.hpp"
 #include "old_runs_internal.hpp"
+#include "verdict/findings_internal.hpp"
 
 namespace promtact::gates {
 namespace old_runs {

@@ -2,8 +2,8 @@
 // Copyright the Promtact authors
 #include <algorithm>
 
-#include <promtact/base/text/shell_word.hpp>
 #include <promtact/base/text.hpp>
+#include <promtact/base/text/shell_word.hpp>
 #include <promtact/gates/command_words.hpp>
 
 namespace promtact::gates {

@@ -2,8 +2,8 @@
 // Copyright the Promtact authors
 #include <algorithm>
 
-#include <promtact/base/text/markup.hpp>
 #include <promtact/base/text.hpp>
+#include <promtact/base/text/markup.hpp>
 #include <promtact/gates/format.hpp>
 #include <promtact/gates/host_verdict.hpp>
 #include <promtact/gates/network_summary.hpp>
@@ -11,8 +11,8 @@
 #include <promtact/gates/report_words.hpp>
 #include <promtact/gates/svg_chart.hpp>
 
-#include "verdict/findings_internal.hpp"
 #include "latency_plot_internal.hpp"
+#include "verdict/findings_internal.hpp"
 
 namespace promtact::gates {
 namespace {

@@ -5,8 +5,8 @@
 #include <cstdint>
 #include <vector>
 
-#include <promtact/base/text/chart_axis.hpp>
 #include <promtact/base/durations.hpp>
+#include <promtact/base/text/chart_axis.hpp>
 #include <promtact/base/text/markup.hpp>
 #include <promtact/gates/format.hpp>
 

@@ -5,8 +5,8 @@
 
 #include <unistd.h>
 
-#include <promtact/base/os/capability_advice.hpp>
 #include <promtact/base/error_text.hpp>
+#include <promtact/base/os/capability_advice.hpp>
 #include <promtact/gates/host_facts.hpp>
 #include <promtact/gates/resource_limits.hpp>
 #include <promtact/gates/runner.hpp>

@@ -7,8 +7,8 @@
 #include <promtact/base/clock.hpp>
 #include <promtact/base/durations.hpp>
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/os/interrupt_guard.hpp>
 #include <promtact/base/numbers.hpp>
+#include <promtact/base/os/interrupt_guard.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/gates/campaign.hpp>
 #include <promtact/gates/campaign_files.hpp>

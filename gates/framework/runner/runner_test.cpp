@@ -17,8 +17,8 @@
 #include <gtest/gtest.h>
 
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/os/kill_point.hpp>
 #include <promtact/base/numbers.hpp>
+#include <promtact/base/os/kill_point.hpp>
 #include <promtact/base/os/read_file.hpp>
 #include <promtact/gates/campaign.hpp>
 #include <promtact/gates/disk_fingerprint.hpp>

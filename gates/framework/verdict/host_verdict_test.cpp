@@ -13,8 +13,8 @@
 #include <promtact/gates/origin.hpp>
 #include <promtact/gates/report.hpp>
 
-#include "unseen_flushes_internal.hpp"
 #include "testing/host_results_internal.hpp"
+#include "unseen_flushes_internal.hpp"
 
 namespace promtact::gates {
 namespace host_verdict_test {

@@ -4,8 +4,8 @@
 #include <charconv>
 
 #include <promtact/base/durations.hpp>
-#include <promtact/base/text/shell_word.hpp>
 #include <promtact/base/text.hpp>
+#include <promtact/base/text/shell_word.hpp>
 #include <promtact/catalog/bulk_io.hpp>
 #include <promtact/gates/profile.hpp>
 

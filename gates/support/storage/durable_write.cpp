@@ -16,13 +16,13 @@
 #include <promtact/gates/origin.hpp>
 #include <promtact/uring/block_writer.hpp>
 
-#include "framework/verdict/unseen_flushes_internal.hpp"
-#include "watch/gate_trace_internal.hpp"
 #include "direct_target_internal.hpp"
 #include "durable_write_internal.hpp"
 #include "flush_evidence_internal.hpp"
+#include "framework/verdict/unseen_flushes_internal.hpp"
 #include "sync_writer_internal.hpp"
 #include "timed_writes_internal.hpp"
+#include "watch/gate_trace_internal.hpp"
 
 namespace promtact::gates {
 namespace {

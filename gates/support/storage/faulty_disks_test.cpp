@@ -11,8 +11,8 @@
 #include <gmock/gmock.h>
 
 #include <promtact/base/error_text.hpp>
-#include <promtact/gates/disk_verdict.hpp>
 #include <promtact/block/volume.hpp>
+#include <promtact/gates/disk_verdict.hpp>
 
 #include "durable_write_file/gate.hpp"
 #include "temporary_directory.hpp"
@@ -26,9 +26,9 @@ using ::testing::HasSubstr;
 class FaultyDisk : public ::testing::Test {
   protected:
     void SetUp() override {
-        const auto host = powercut::check_host(powercut::FileSystem::ext4);
+        const auto host = block::check_host(block::FileSystem::ext4);
         if (!host) GTEST_SKIP() << host.error().context;
-        auto made = powercut::Volume::create({.mount_point = directory_ / "mount"});
+        auto made = block::Volume::create({.mount_point = directory_ / "mount"});
         ASSERT_TRUE(made) << describe(made.error());
         volume_ = *std::move(made);
         options_.directory = volume_->data();
@@ -48,7 +48,7 @@ class FaultyDisk : public ::testing::Test {
     }
 
     test_support::TemporaryDirectory directory_{};
-    std::optional<powercut::Volume> volume_{};
+    std::optional<block::Volume> volume_{};
     GateOptions options_{.duration = milliseconds{1000}};
     GateReport report_{};
     DiskMeasurement disk_{};

@@ -22,8 +22,8 @@
 
 #include <promtact/base/choice.h>
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/os/kill_point.hpp>
 #include <promtact/base/host/mount_table.hpp>
+#include <promtact/base/os/kill_point.hpp>
 #include <promtact/gates/gate.hpp>
 
 #include "kill_sweep.hpp"

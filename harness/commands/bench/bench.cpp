@@ -11,12 +11,12 @@
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/numbers.hpp>
 #include <promtact/base/os/progress.hpp>
-#include <promtact/gates/format.hpp>
-#include <promtact/gates/host_facts.hpp>
 #include <promtact/cli/command.hpp>
 #include <promtact/cli/fail.hpp>
 #include <promtact/cli/flags.hpp>
 #include <promtact/cli/outputs.hpp>
+#include <promtact/gates/format.hpp>
+#include <promtact/gates/host_facts.hpp>
 
 #include "bench/fio.hpp"
 #include "bench/ladder.hpp"

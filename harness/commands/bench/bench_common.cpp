@@ -7,9 +7,9 @@
 
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/numbers.hpp>
-#include <promtact/gates/host_facts.hpp>
 #include <promtact/cli/fail.hpp>
 #include <promtact/cli/outputs.hpp>
+#include <promtact/gates/host_facts.hpp>
 
 #include "bench/report.hpp"
 

@@ -11,8 +11,8 @@
 #include <vector>
 
 #include <promtact/base/result.hpp>
-#include <promtact/gates/record.hpp>
 #include <promtact/cli/flags.hpp>
+#include <promtact/gates/record.hpp>
 
 #include "commands/evidence/started.hpp"
 

@@ -18,20 +18,20 @@
 #include <promtact/chaos/invoker.hpp>
 #include <promtact/chaos/output_directory.hpp>
 #include <promtact/chaos/run.hpp>
-#include <promtact/search/junit.hpp>
-#include <promtact/search/program_scenario.hpp>
-#include <promtact/search/saved_scenario.hpp>
 #include <promtact/cli/conclusion.hpp>
 #include <promtact/cli/fail.hpp>
 #include <promtact/cli/long_run.hpp>
 #include <promtact/cli/outputs.hpp>
 #include <promtact/cli/word.hpp>
 #include <promtact/node_host/host.hpp>
+#include <promtact/search/junit.hpp>
+#include <promtact/search/program_scenario.hpp>
+#include <promtact/search/saved_scenario.hpp>
 #include <promtact/sim/packages.hpp>
 
+#include "container_flags.hpp"
 #include "progress.hpp"
 #include "search.hpp"
-#include "container_flags.hpp"
 
 namespace promtact::harness {
 namespace chaos_command {
@@ -210,7 +210,7 @@ Result<int> run_scenario(const Job& job) {
     const int command_exit = report.command_exit.value_or(0);
     return finish(
         job, chaos::junit_case(plan, report, options.out), options.out,
-        command_exit != 0 ? command_exit : chaos::exit_code(report.verdict));
+        command_exit != 0 ? command_exit : sandbox::exit_code(report.verdict));
 }
 
 Result<int> run_search(const Job& job) {
@@ -227,7 +227,7 @@ Result<int> run_search(const Job& job) {
     }
     return finish(
         job, chaos::junit_case(report), report.failure ? report.failure->report : "",
-        chaos::exit_code(report.verdict));
+        sandbox::exit_code(report.verdict));
 }
 
 // Files may be in the output directory, but not in the place of another of its files.

@@ -14,10 +14,10 @@
 #include <promtact/base/os/private_files.hpp>
 #include <promtact/base/text/shell_word.hpp>
 #include <promtact/base/unique_fd.hpp>
-#include <promtact/compose/convert.hpp>
 #include <promtact/cli/fail.hpp>
 #include <promtact/cli/outputs.hpp>
 #include <promtact/cli/word.hpp>
+#include <promtact/compose/convert.hpp>
 
 #include "chaos.hpp"
 

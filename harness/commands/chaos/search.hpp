@@ -6,8 +6,8 @@
 #include <optional>
 #include <string>
 
-#include <promtact/search/search.hpp>
 #include <promtact/cli/flags.hpp>
+#include <promtact/search/search.hpp>
 
 namespace promtact::harness {
 

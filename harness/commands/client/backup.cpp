@@ -10,8 +10,8 @@
 #include <fmt/core.h>
 
 #include <promtact/base/atomic_file.hpp>
-#include <promtact/base/text/json_writer.hpp>
 #include <promtact/base/text.hpp>
+#include <promtact/base/text/json_writer.hpp>
 #include <promtact/service/backup.hpp>
 
 #include "commands/client/commands.hpp"

@@ -8,8 +8,8 @@
 #include <fmt/core.h>
 
 #include <promtact/base/text/json_writer.hpp>
-#include <promtact/cluster/local_cluster.hpp>
 #include <promtact/cli/word.hpp>
+#include <promtact/cluster/local_cluster.hpp>
 
 #include "commands/client/commands.hpp"
 

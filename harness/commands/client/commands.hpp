@@ -10,8 +10,8 @@
 #include <span>
 #include <string>
 
-#include <promtact/client/client.hpp>
 #include <promtact/cli/flags.hpp>
+#include <promtact/client/client.hpp>
 
 namespace promtact::harness {
 

@@ -9,10 +9,10 @@
 
 #include <fmt/core.h>
 
-#include <promtact/base/text/json_line.hpp>
-#include <promtact/base/text/json_writer.hpp>
 #include <promtact/base/numbers.hpp>
 #include <promtact/base/text.hpp>
+#include <promtact/base/text/json_line.hpp>
+#include <promtact/base/text/json_writer.hpp>
 #include <promtact/cli/word.hpp>
 
 #include "commands/client/commands.hpp"

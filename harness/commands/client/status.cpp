@@ -5,10 +5,10 @@
 #include <algorithm>
 #include <tuple>
 
-#include <promtact/base/text/json_writer.hpp>
 #include <promtact/base/text.hpp>
-#include <promtact/gates/text_table.hpp>
+#include <promtact/base/text/json_writer.hpp>
 #include <promtact/cli/word.hpp>
+#include <promtact/gates/text_table.hpp>
 
 #include "commands/client/commands.hpp"
 

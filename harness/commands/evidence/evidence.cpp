@@ -12,11 +12,11 @@
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/os/list_directory.hpp>
 #include <promtact/base/os/read_file.hpp>
-#include <promtact/gates/evidence.hpp>
 #include <promtact/cli/command.hpp>
 #include <promtact/cli/fail.hpp>
 #include <promtact/cli/flags.hpp>
 #include <promtact/cli/word.hpp>
+#include <promtact/gates/evidence.hpp>
 #include <promtact/raft_sim/protocol.hpp>
 
 #include "evidence_run.hpp"

@@ -17,12 +17,12 @@
 #include <promtact/base/numbers.hpp>
 #include <promtact/base/os/process.hpp>
 #include <promtact/base/text.hpp>
-#include <promtact/gates/format.hpp>
-#include <promtact/gates/host_facts.hpp>
 #include <promtact/cli/fail.hpp>
 #include <promtact/cli/flags.hpp>
 #include <promtact/cli/outputs.hpp>
 #include <promtact/cli/word.hpp>
+#include <promtact/gates/format.hpp>
+#include <promtact/gates/host_facts.hpp>
 
 #include "bench/report.hpp"
 #include "started.hpp"

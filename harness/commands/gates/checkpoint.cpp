@@ -6,8 +6,8 @@
 #include <system_error>
 
 #include <promtact/base/os/read_file.hpp>
-#include <promtact/gates/campaign.hpp>
 #include <promtact/cli/outputs.hpp>
+#include <promtact/gates/campaign.hpp>
 
 namespace promtact::harness {
 

@@ -13,35 +13,35 @@
 
 #include <promtact/base/build_info.hpp>
 #include <promtact/base/clock.hpp>
-#include <promtact/base/storage/destroy_guard.hpp>
 #include <promtact/base/durations.hpp>
-#include <promtact/base/os/env.hpp>
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/os/list_directory.hpp>
 #include <promtact/base/numbers.hpp>
+#include <promtact/base/os/env.hpp>
+#include <promtact/base/os/list_directory.hpp>
 #include <promtact/base/os/progress.hpp>
-#include <promtact/base/text/shell_word.hpp>
 #include <promtact/base/os/terminal.hpp>
+#include <promtact/base/storage/destroy_guard.hpp>
+#include <promtact/base/text/shell_word.hpp>
 #include <promtact/catalog/bulk_io.hpp>
-#include <promtact/gates/campaign.hpp>
-#include <promtact/gates/compare.hpp>
 #include <promtact/catalog/host_catalog.hpp>
-#include <promtact/gates/qualification.hpp>
-#include <promtact/gates/report.hpp>
-#include <promtact/gates/result_links.hpp>
-#include <promtact/gates/runner.hpp>
 #include <promtact/cli/command.hpp>
 #include <promtact/cli/fail.hpp>
 #include <promtact/cli/flags.hpp>
 #include <promtact/cli/word.hpp>
+#include <promtact/gates/campaign.hpp>
+#include <promtact/gates/compare.hpp>
+#include <promtact/gates/qualification.hpp>
+#include <promtact/gates/report.hpp>
+#include <promtact/gates/result_links.hpp>
+#include <promtact/gates/runner.hpp>
 #include <promtact/netns/named_namespace.hpp>
 
 #include "checkpoint.hpp"
+#include "gates_text.hpp"
 #include "peer.hpp"
 #include "profile.hpp"
 #include "repeat.hpp"
 #include "summary.hpp"
-#include "gates_text.hpp"
 #include "watch.hpp"
 
 namespace promtact::harness {

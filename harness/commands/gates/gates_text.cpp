@@ -14,18 +14,18 @@
 #include <promtact/base/counted.hpp>
 #include <promtact/base/durations.hpp>
 #include <promtact/base/os/env.hpp>
-#include <promtact/base/text/json_writer.hpp>
 #include <promtact/base/os/process.hpp>
-#include <promtact/base/text/shell_word.hpp>
 #include <promtact/base/os/terminal.hpp>
 #include <promtact/base/text.hpp>
+#include <promtact/base/text/json_writer.hpp>
+#include <promtact/base/text/shell_word.hpp>
+#include <promtact/cli/word.hpp>
 #include <promtact/gates/format.hpp>
 #include <promtact/gates/network_summary.hpp>
 #include <promtact/gates/origin.hpp>
 #include <promtact/gates/report.hpp>
 #include <promtact/gates/report_words.hpp>
 #include <promtact/gates/text_table.hpp>
-#include <promtact/cli/word.hpp>
 
 namespace promtact::harness {
 namespace {

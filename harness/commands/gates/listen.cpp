@@ -8,11 +8,11 @@
 
 #include <promtact/base/clock.hpp>
 #include <promtact/base/durations.hpp>
-#include <promtact/base/os/env.hpp>
 #include <promtact/base/error_text.hpp>
-#include <promtact/peer/listener.hpp>
+#include <promtact/base/os/env.hpp>
 #include <promtact/cli/fail.hpp>
 #include <promtact/cli/long_run.hpp>
+#include <promtact/peer/listener.hpp>
 
 #include "peer.hpp"
 

@@ -9,8 +9,8 @@
 #include <vector>
 
 #include <promtact/base/result.hpp>
-#include <promtact/gates/runner.hpp>
 #include <promtact/cli/flags.hpp>
+#include <promtact/gates/runner.hpp>
 
 namespace promtact::harness {
 

@@ -17,12 +17,12 @@
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/os/list_directory.hpp>
 #include <promtact/base/os/process.hpp>
-#include <promtact/gates/format.hpp>
 #include <promtact/catalog/plug_pull.hpp>
 #include <promtact/cli/command.hpp>
 #include <promtact/cli/fail.hpp>
 #include <promtact/cli/long_run.hpp>
 #include <promtact/cli/word.hpp>
+#include <promtact/gates/format.hpp>
 
 #include "peer.hpp"
 

@@ -9,29 +9,29 @@
 
 #include <promtact/base/build_info.hpp>
 #include <promtact/base/durations.hpp>
-#include <promtact/base/os/env.hpp>
 #include <promtact/base/error_text.hpp>
+#include <promtact/base/os/env.hpp>
 #include <promtact/base/os/process.hpp>
 #include <promtact/base/os/terminal.hpp>
 #include <promtact/base/text.hpp>
+#include <promtact/catalog/present_limits.hpp>
+#include <promtact/cli/command.hpp>
+#include <promtact/cli/fail.hpp>
+#include <promtact/cli/flags.hpp>
+#include <promtact/cli/word.hpp>
 #include <promtact/gates/disk_verdict.hpp>
 #include <promtact/gates/gate.hpp>
-#include <promtact/catalog/present_limits.hpp>
 #include <promtact/gates/qualification.hpp>
 #include <promtact/gates/report.hpp>
 #include <promtact/gates/result_links.hpp>
 #include <promtact/gates/runner.hpp>
 #include <promtact/gates/standing.hpp>
-#include <promtact/cli/command.hpp>
-#include <promtact/cli/fail.hpp>
-#include <promtact/cli/flags.hpp>
-#include <promtact/cli/word.hpp>
 #include <promtact/uring/ring.hpp>
 
-#include "profile.hpp"
 #include "gates_text.hpp"
 #include "platform.hpp"
 #include "probe/sources.hpp"
+#include "profile.hpp"
 
 namespace promtact::harness {
 

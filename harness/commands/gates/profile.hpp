@@ -8,8 +8,8 @@
 #include <vector>
 
 #include <promtact/base/result.hpp>
-#include <promtact/gates/profile.hpp>
 #include <promtact/cli/flags.hpp>
+#include <promtact/gates/profile.hpp>
 
 namespace promtact::harness {
 

@@ -12,11 +12,11 @@
 #include <promtact/base/clock.hpp>
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/text.hpp>
-#include <promtact/fleet/fleet.hpp>
 #include <promtact/cli/fail.hpp>
 #include <promtact/cli/flags.hpp>
 #include <promtact/cli/outputs.hpp>
 #include <promtact/cli/word.hpp>
+#include <promtact/fleet/fleet.hpp>
 
 #include "profile.hpp"
 

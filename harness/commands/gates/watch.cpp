@@ -10,14 +10,14 @@
 
 #include <promtact/base/clock.hpp>
 #include <promtact/base/durations.hpp>
-#include <promtact/base/os/env.hpp>
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/host/kernel_text.hpp>
-#include <promtact/watch/watch.hpp>
+#include <promtact/base/os/env.hpp>
 #include <promtact/cli/fail.hpp>
 #include <promtact/cli/flags.hpp>
 #include <promtact/cli/long_run.hpp>
 #include <promtact/cli/outputs.hpp>
+#include <promtact/watch/watch.hpp>
 
 #include "profile.hpp"
 

@@ -5,8 +5,8 @@
 #include <algorithm>
 #include <vector>
 
-#include <promtact/base/text/shell_word.hpp>
 #include <promtact/base/text.hpp>
+#include <promtact/base/text/shell_word.hpp>
 
 namespace promtact::harness::powercut_command {
 namespace {
@@ -42,7 +42,7 @@ std::string line_with(const Words& words, const std::string& name, const std::st
     return command_line(all);
 }
 
-Words corrected(Words words, const durability::Report& report) {
+Words corrected(Words words, const powercut::Report& report) {
     for (std::string& word : words) {
         const std::size_t value = word.starts_with('-') ? word.find('=') + 1 : 0;
         for (const auto& [wrong, right] : report.corrections)
@@ -51,7 +51,7 @@ Words corrected(Words words, const durability::Report& report) {
     return words;
 }
 
-std::optional<std::string> brief_step(const durability::Report& report) {
+std::optional<std::string> brief_step(const powercut::Report& report) {
     const std::filesystem::path saved = report.failure          ? report.failure->directory
                                         : report.causes.empty() ? ""
                                                                 : report.causes[0].directory;
@@ -62,9 +62,9 @@ std::optional<std::string> brief_step(const durability::Report& report) {
 } // namespace
 
 std::string next_steps(
-    const durability::Plan& plan, const durability::Report& report,
+    const powercut::Plan& plan, const powercut::Report& report,
     std::span<const std::string> arguments, bool brief) {
-    using durability::Verdict;
+    using powercut::Verdict;
     const Words words(arguments.begin(), arguments.end());
     if (const Words right = corrected(words, report); right != words)
         return "try        " + command_line(right);
@@ -77,16 +77,16 @@ std::string next_steps(
     if (plan.checker.empty() && !plan.test)
         text += "or ignore  files that do not matter, such as a log, with --ignore GLOB\n";
     Words survived;
-    for (const durability::Hazard hazard : durability::all_hazards) {
+    for (const powercut::Hazard hazard : powercut::all_hazards) {
         if (report.hazards[static_cast<std::size_t>(hazard)].status ==
-            durability::HazardRow::Status::survived)
+            powercut::HazardRow::Status::survived)
             survived.emplace_back(to_string(hazard));
     }
     if (!survived.empty())
         text += "or narrow  " + line_with(words, "survives", strings::joined(survived, ","));
     const bool can_accept =
         !report.causes.empty() && !report.causes[0].call.empty() && plan.states != 0U &&
-        std::ranges::count(plan.file_systems, powercut::FileSystem::ext4_nojournal) == 0;
+        std::ranges::count(plan.file_systems, block::FileSystem::ext4_nojournal) == 0;
     if (can_accept && !plan.write_accept)
         text += "or accept  " + line_with(without_flag(words, "accept"), "write-accept", file);
     return text;

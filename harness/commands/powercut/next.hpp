@@ -14,7 +14,7 @@ namespace promtact::harness::powercut_command {
 /// Whole lines, or nothing; only one if `brief`. `arguments` are those of the run, after
 /// "powercut".
 std::string next_steps(
-    const durability::Plan& plan, const durability::Report& report,
+    const powercut::Plan& plan, const powercut::Report& report,
     std::span<const std::string> arguments, bool brief);
 
 } // namespace promtact::harness::powercut_command

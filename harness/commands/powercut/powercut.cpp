@@ -13,22 +13,22 @@
 
 #include <promtact/base/clock.hpp>
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/storage/held_disks.hpp>
 #include <promtact/base/host/job_limits.hpp>
 #include <promtact/base/json_reader.hpp>
-#include <promtact/base/text/json_writer.hpp>
 #include <promtact/base/os/list_directory.hpp>
 #include <promtact/base/os/progress.hpp>
 #include <promtact/base/os/read_file.hpp>
+#include <promtact/base/storage/held_disks.hpp>
 #include <promtact/base/text.hpp>
+#include <promtact/base/text/json_writer.hpp>
 #include <promtact/chaos/run.hpp>
-#include <promtact/powercut/rootless.hpp>
-#include <promtact/powercut/runner.hpp>
 #include <promtact/cli/conclusion.hpp>
 #include <promtact/cli/fail.hpp>
 #include <promtact/cli/flags.hpp>
 #include <promtact/cli/long_run.hpp>
 #include <promtact/cli/outputs.hpp>
+#include <promtact/powercut/rootless.hpp>
+#include <promtact/powercut/runner.hpp>
 
 #include "commands/chaos/chaos.hpp"
 #include "container_flags.hpp"
@@ -140,16 +140,16 @@ bool names_no_file_system(const std::string& config) {
     return file && file->find("fs") == nullptr && file->find("fileSystem") == nullptr;
 }
 
-Result<durability::Plan> plan_from(
+Result<powercut::Plan> plan_from(
     const std::string& config, const std::string& saved, std::span<const std::string> values,
     std::span<const std::string> globs, std::span<const std::string> command) {
     std::error_code ignored;
-    Result<durability::Plan> plan =
-        durability::Plan{.directory = std::filesystem::current_path(ignored)};
-    if (!saved.empty()) plan = durability::load_case(saved);
+    Result<powercut::Plan> plan =
+        powercut::Plan{.directory = std::filesystem::current_path(ignored)};
+    if (!saved.empty()) plan = powercut::load_case(saved);
     if (plan && !config.empty()) {
         const auto saved_kinds = plan->file_systems;
-        plan = durability::load_plan(config);
+        plan = powercut::load_plan(config);
         if (plan && !saved.empty()) plan->file_systems = saved_kinds;
         if (plan && !saved.empty()) plan->posix = saved_kinds.empty();
     }
@@ -160,7 +160,7 @@ Result<durability::Plan> plan_from(
     for (std::size_t i = 0; plan && i < settings.size(); ++i) {
         if (values[i].empty()) continue;
         if (settings[i].flag == "write-accept") plan->write_accept = true;
-        const Result<void> set = durability::set_field(*plan, settings[i].field, values[i]);
+        const Result<void> set = powercut::set_field(*plan, settings[i].field, values[i]);
         if (set) continue;
         const std::string_view names = settings[i].flag;
         const std::string flag = "--" + std::string(names.substr(0, names.find(',')));
@@ -168,7 +168,7 @@ Result<durability::Plan> plan_from(
     }
     if (plan && !globs.empty()) plan->ignore.clear();
     for (std::size_t i = 0; plan && i < globs.size(); ++i) {
-        if (const Result<void> set = durability::set_field(*plan, "ignore", globs[i]); !set)
+        if (const Result<void> set = powercut::set_field(*plan, "ignore", globs[i]); !set)
             return Error{Errc::invalid_argument, 0, "--ignore " + set.error().context};
     }
     if (plan && plan->test && !command.empty())
@@ -193,7 +193,7 @@ class LiveStatus {
         progress_.update(count, std::string(activity) + forecast(now) + found);
     }
 
-    void announce(const durability::Finding& cause) {
+    void announce(const powercut::Finding& cause) {
         if ((std::exchange(announced_, true) && brief_) || is_transient()) return;
         progress_.clear();
         print_lines(
@@ -228,23 +228,23 @@ class LiveStatus {
 // How the report is printed.
 enum class Format : std::uint8_t { summary, text, json };
 
-Result<durability::Report> execute(
-    durability::Plan& plan, bool chosen_fs, const std::string& saved, const std::string& out,
+Result<powercut::Report> execute(
+    powercut::Plan& plan, bool chosen_fs, const std::string& saved, const std::string& out,
     Format format) {
     const bool is_root = ::geteuid() == 0; // before a user namespace makes everybody root
-    PROMTACT_TRY_ASSIGN(const std::string warning, durability::adapt_to_user(plan, chosen_fs));
+    PROMTACT_TRY_ASSIGN(const std::string warning, powercut::adapt_to_user(plan, chosen_fs));
     LiveStatus status(format == Format::summary);
-    const durability::RunOptions options{
+    const powercut::RunOptions options{
         .out = out,
         .progress = [&](std::uint64_t cuts, std::string_view what) { status.update(cuts, what); },
         .interrupted = InterruptGuard::seen,
-        .found = [&](const durability::Finding& cause) { status.announce(cause); },
+        .found = [&](const powercut::Finding& cause) { status.announce(cause); },
         .time_left = [&](std::chrono::nanoseconds left) { status.expect(left); }};
-    Result<durability::Report> report =
-        saved.empty() ? durability::run(plan, options) : durability::recheck(plan, saved, options);
+    Result<powercut::Report> report =
+        saved.empty() ? powercut::run(plan, options) : powercut::recheck(plan, saved, options);
     if (report && saved.empty() && !warning.empty()) {
         report->warnings.push_back(warning);
-        const char* needs = plan.recorder == durability::Recorder::ptrace ? "root and FUSE"
+        const char* needs = plan.recorder == powercut::Recorder::ptrace ? "root and FUSE"
                             : is_root ? "loop devices and mkfs.ext4"
                                       : "root";
         report->routine_warnings.emplace_back(
@@ -253,15 +253,15 @@ Result<durability::Report> execute(
     return report;
 }
 
-void advise_container(const ContainerNeeds& needs, std::optional<durability::Recorder> recorder) {
+void advise_container(const ContainerNeeds& needs, std::optional<powercut::Recorder> recorder) {
     std::string advice = container_advice(needs);
-    if (!advice.empty() && recorder == durability::Recorder::ptrace)
+    if (!advice.empty() && recorder == powercut::Recorder::ptrace)
         advice = "only if you need the FUSE recorder: " + advice;
     print_lines(stderr, advice);
 }
 
 // CI services merge test cases of one name, so a test without a name gets what tells it apart.
-Conclusion test_case(const Result<durability::Plan>& plan, const std::string& file) {
+Conclusion test_case(const Result<powercut::Plan>& plan, const std::string& file) {
     std::string name = plan && !plan->name.empty() ? plan->name : file;
     if (name.empty() && plan)
         name = strings::joined(plan->command.empty() ? plan->writer : plan->command, " ");
@@ -296,7 +296,7 @@ Result<void> check_reports(
 
 // Returns the exit code.
 int finish(
-    Conclusion conclusion, const Result<durability::Report>& report, std::chrono::nanoseconds took,
+    Conclusion conclusion, const Result<powercut::Report>& report, std::chrono::nanoseconds took,
     const ReportFiles& reports, Format format, const std::string& next = "") {
     const bool json = format == Format::json;
     conclusion.duration_ns = static_cast<std::uint64_t>(took.count());
@@ -308,24 +308,24 @@ int finish(
         return code;
     }
     conclusion.verdict = to_string(report->verdict);
-    conclusion.output = durability::to_text(*report);
-    for (const durability::Finding& cause : report->causes)
+    conclusion.output = powercut::to_text(*report);
+    for (const powercut::Finding& cause : report->causes)
         conclusion.reasons.push_back(cause.explanation + "; " + cause.remedy);
     conclusion.reasons.push_back(report->reason);
-    if (!reports.html.empty()) conclusion.page = durability::to_html(*report);
+    if (!reports.html.empty()) conclusion.page = powercut::to_html(*report);
     if (json) {
-        std::fputs(durability::to_json(*report).c_str(), stdout);
+        std::fputs(powercut::to_json(*report).c_str(), stdout);
     } else {
         const bool brief = format == Format::summary;
-        print_lines(stdout, (brief ? durability::to_summary(*report) : conclusion.output) + next);
+        print_lines(stdout, (brief ? powercut::to_summary(*report) : conclusion.output) + next);
     }
     const int code =
-        InterruptGuard::seen() ? exit_interrupted() : chaos::exit_code(report->verdict);
+        InterruptGuard::seen() ? exit_interrupted() : sandbox::exit_code(report->verdict);
     const auto written = conclude(std::move(conclusion), code, reports, json ? nullptr : stdout);
     return written ? code : report_error({Errc::io, 0, describe(written.error())}, false);
 }
 
-ContainerNeeds needs_of(const durability::Plan& plan) {
+ContainerNeeds needs_of(const powercut::Plan& plan) {
     const bool real = !plan.file_systems.empty();
     return {.fuse = true, .loop = real, .sysctls = true, .handles = real};
 }
@@ -410,7 +410,7 @@ int run(std::span<const std::string> all) {
     if (dashes != all.end() && (command.empty() || command[0].empty()))
         return report_error({Errc::invalid_argument, 0, "give a command after --"}, json);
 
-    Result<durability::Plan> plan = plan_from(config, saved, values, globs, command);
+    Result<powercut::Plan> plan = plan_from(config, saved, values, globs, command);
     const Conclusion test = test_case(plan, config.empty() ? saved : config);
     if (const auto valid =
             check_reports(reports, test, config, saved, out, plan ? plan->accept : "");
@@ -421,13 +421,13 @@ int run(std::span<const std::string> all) {
     if (flags.given("quick")) plan->quick = quick;
     if (flags.given("keep-going")) plan->keep_going = keep_going;
     const bool chosen = !saved.empty() || flags.given("fs") || !names_no_file_system(config);
-    if (!chosen) durability::use_default_file_systems(*plan);
+    if (!chosen) powercut::use_default_file_systems(*plan);
     const InterruptGuard guard;
     raise_descriptor_limit();
     const std::vector<UniqueFd> disks = hold_mounted_disks();
     const auto began = std::chrono::steady_clock::now();
-    durability::Plan adapted = *plan;
-    const Result<durability::Report> report = execute(adapted, chosen, saved, out, format);
+    powercut::Plan adapted = *plan;
+    const Result<powercut::Report> report = execute(adapted, chosen, saved, out, format);
     const std::string next =
         report && saved.empty() ? next_steps(*plan, *report, all, format == Format::summary) : "";
     const int code =

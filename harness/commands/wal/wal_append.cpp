@@ -5,8 +5,8 @@
 #include <cstdio>
 #include <optional>
 
-#include <promtact/base/text/json_writer.hpp>
 #include <promtact/base/text.hpp>
+#include <promtact/base/text/json_writer.hpp>
 #include <promtact/cli/flags.hpp>
 #include <promtact/wal/fill.hpp>
 

@@ -9,9 +9,9 @@
 
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/numbers.hpp>
-#include <promtact/gates/format.hpp>
 #include <promtact/cli/fail.hpp>
 #include <promtact/cli/flags.hpp>
+#include <promtact/gates/format.hpp>
 
 #include "bench/fio.hpp"
 #include "bench/wal_comparison.hpp"

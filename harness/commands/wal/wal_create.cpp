@@ -10,9 +10,9 @@
 
 #include <promtact/base/atomic_file.hpp>
 #include <promtact/base/bytes.hpp>
-#include <promtact/base/text/json_writer.hpp>
 #include <promtact/base/os/list_directory.hpp>
 #include <promtact/base/text.hpp>
+#include <promtact/base/text/json_writer.hpp>
 #include <promtact/cli/flags.hpp>
 #include <promtact/wal/fill.hpp>
 

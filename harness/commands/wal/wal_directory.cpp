@@ -11,11 +11,11 @@
 
 #include <promtact/base/assert.hpp>
 #include <promtact/base/atomic_file.hpp>
-#include <promtact/base/storage/directory_lock.hpp>
-#include <promtact/base/storage/directory_owner.hpp>
 #include <promtact/base/os/kill_point.hpp>
 #include <promtact/base/os/list_directory.hpp>
 #include <promtact/base/os/sys.hpp>
+#include <promtact/base/storage/directory_lock.hpp>
+#include <promtact/base/storage/directory_owner.hpp>
 #include <promtact/cli/word.hpp>
 #include <promtact/wal/format.hpp>
 

@@ -4,8 +4,8 @@
 // promtact wal verify, stat and dump: they look and change nothing.
 #include <fmt/format.h>
 
-#include <promtact/base/text/json_writer.hpp>
 #include <promtact/base/os/list_directory.hpp>
+#include <promtact/base/text/json_writer.hpp>
 #include <promtact/cli/flags.hpp>
 #include <promtact/cli/word.hpp>
 #include <promtact/wal/dump.hpp>

@@ -5,15 +5,15 @@
 #include <utility>
 
 #include <promtact/base/json_reader.hpp>
-#include <promtact/base/text/json_writer.hpp>
 #include <promtact/base/os/log.hpp>
 #include <promtact/base/text.hpp>
+#include <promtact/base/text/json_writer.hpp>
 
 #include "disk/backup_file.hpp"
 #include "disk/program_file.hpp"
 #include "disk/reply_file.hpp"
-#include "machine/session_ids.hpp"
 #include "disk/witness_file.hpp"
+#include "machine/session_ids.hpp"
 
 namespace promtact::service {
 namespace {

@@ -9,8 +9,8 @@
 #include <sys/stat.h>
 
 #include <promtact/base/atomic_file.hpp>
-#include <promtact/base/storage/directory_owner.hpp>
 #include <promtact/base/os/list_directory.hpp>
+#include <promtact/base/storage/directory_owner.hpp>
 #include <promtact/base/storage/storage_directory.hpp>
 #include <promtact/base/unique_fd.hpp>
 

@@ -23,26 +23,26 @@
 #include <promtact/base/atomic_file.hpp>
 #include <promtact/base/bytes.hpp>
 #include <promtact/base/clock.hpp>
-#include <promtact/base/storage/directory_lock.hpp>
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/file_storage.hpp>
 #include <promtact/base/host/kernel_text.hpp>
 #include <promtact/base/os/list_directory.hpp>
 #include <promtact/base/os/log.hpp>
 #include <promtact/base/os/read_file.hpp>
+#include <promtact/base/storage/directory_lock.hpp>
 #include <promtact/base/trace_hash.hpp>
 #ifdef PROMTACT_SERVICE_URING
 #include <promtact/uring/fua.hpp>
 #include <promtact/uring/uring_storage.hpp>
 #endif
 
-#include "machine/capacity.hpp"
 #include "disk/copy_on_write.hpp"
 #include "disk/disk.hpp"
 #include "disk/empty_directory.hpp"
 #include "disk/location_file.hpp"
 #include "disk/plain_files.hpp"
 #include "disk/thread_storage.hpp"
+#include "machine/capacity.hpp"
 
 namespace promtact::service {
 namespace {

@@ -12,8 +12,8 @@
 #include <promtact/base/os/log.hpp>
 
 #include "disk/loss_record.hpp"
-#include "salvage.hpp"
 #include "disk/store_files.hpp"
+#include "salvage.hpp"
 
 namespace promtact::service {
 namespace {
@@ -41,7 +41,7 @@ Result<void> replace_snapshots(
 }
 
 Result<void> write_rebuilt_log(
-    Host& host, const std::string& path, const Remains& remains, raft_store::StoreOptions store) {
+    Host& host, const std::string& path, const Salvage& remains, raft_store::StoreOptions store) {
     const std::string partial = path + partial_log;
     PROMTACT_TRY_ASSIGN(const auto files, host.open_directory(partial, false));
     store.log.uuid = host.random_id();
@@ -54,10 +54,10 @@ Result<void> write_rebuilt_log(
 /// A log that was set aside for want of its snapshot holds the entries after that snapshot.
 Result<bool> take_entries_set_aside(
     Host& host, const std::string& path, const raft::SnapshotMeta& snapshot,
-    const raft_store::StoreOptions& store, Remains& remains) {
+    const raft_store::StoreOptions& store, Salvage& remains) {
     if (!remains.behind_snapshot) return false;
     PROMTACT_TRY_ASSIGN(const auto names, host.list(path));
-    std::optional<Remains> best;
+    std::optional<Salvage> best;
     for (const std::string& name : names) {
         if (!name.starts_with(log_set_aside)) continue;
         // The operator may have deleted a part of it, which must not prevent the start.

@@ -19,7 +19,7 @@ namespace {
 /// Reads the intact records of a log, which come in runs between gaps.
 class RemainsReader {
   public:
-    RemainsReader(Remains& remains, const raft::SnapshotMeta& snapshot)
+    RemainsReader(Salvage& remains, const raft::SnapshotMeta& snapshot)
         : remains_(remains), mark_(*remains.note.mark), snapshot_(snapshot),
           marked_end_(mark_.next_lsn) {}
 
@@ -106,7 +106,7 @@ class RemainsReader {
         }
     }
 
-    Remains& remains_;
+    Salvage& remains_;
     raft_store::SyncMark& mark_;
     const raft::SnapshotMeta& snapshot_;
     wal::Lsn marked_end_;
@@ -140,7 +140,7 @@ append_record(wal::LogCore& log, std::span<const std::byte> payload, wal::Record
 } // namespace
 
 /// Whatever this log has acknowledged is in the snapshot or replaced by it, so none of it is lost.
-bool Remains::gains_from(const Remains& earlier) const {
+bool Salvage::gains_from(const Salvage& earlier) const {
     PROMTACT_ASSERT(earlier.base == base);
     const raft_store::Note& then = earlier.note;
     const bool precedes =
@@ -151,7 +151,7 @@ bool Remains::gains_from(const Remains& earlier) const {
            earlier.end <= note.mark->reached;
 }
 
-void Remains::take_entries(Remains earlier) {
+void Salvage::take_entries(Salvage earlier) {
     PROMTACT_ASSERT(gains_from(earlier));
     records = std::move(earlier.records);
     commit = earlier.commit;
@@ -160,10 +160,10 @@ void Remains::take_entries(Remains earlier) {
     end = earlier.end;
 }
 
-Result<std::optional<Remains>> read_remains(
+Result<std::optional<Salvage>> read_remains(
     Storage& log, const std::optional<raft::SnapshotMeta>& snapshot,
     const raft_store::StoreOptions& options) {
-    const std::optional<Remains> nothing;
+    const std::optional<Salvage> nothing;
     wal::LogScan scan(log, {});
     scan.run();
     const wal::ScanReport& found = scan.report();
@@ -172,7 +172,7 @@ Result<std::optional<Remains>> read_remains(
     if (!found.super || found.slots_damaged != 0 || found.replacing) return nothing;
     const raft::SnapshotMeta kept =
         snapshot.value_or(raft::SnapshotMeta{.configuration = options.first});
-    Remains remains{
+    Salvage remains{
         .note = raft_store::decode_note(
             found.super->note, std::max(found.super->end.next_lsn, found.super->first_live_lsn)),
         .segment_bytes = found.super->segment_bytes,
@@ -220,7 +220,7 @@ Result<std::optional<Remains>> read_remains(
 }
 
 Result<void>
-write_remains(Storage& empty, const Remains& remains, const raft_store::StoreOptions& options) {
+write_remains(Storage& empty, const Salvage& remains, const raft_store::StoreOptions& options) {
     wal::LogOptions settings = options.log;
     settings.open = wal::LogOptions::Open::create;
     settings.segment_bytes = remains.segment_bytes;

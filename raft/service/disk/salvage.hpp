@@ -18,7 +18,7 @@
 namespace promtact::service {
 
 /// The exact term and vote, how far the log had come, and a log that this member once had.
-struct Remains {
+struct Salvage {
     raft_store::Note note{}; // its mark is set, but not the mark's LSN
     std::uint64_t segment_bytes = 0;
     raft::Index base = 0; // of the snapshot that the records follow
@@ -35,20 +35,20 @@ struct Remains {
     bool behind_snapshot = false;
 
     /// Whether the entries of a log that this member had before continue the snapshot further.
-    [[nodiscard]] bool gains_from(const Remains& earlier) const;
+    [[nodiscard]] bool gains_from(const Salvage& earlier) const;
     /// Keeps the term, the vote and the mark. Requires: gains_from(earlier)
-    void take_entries(Remains earlier);
+    void take_entries(Salvage earlier);
 };
 
 /// Reads the log and changes nothing. `snapshot` is the newest intact one. Nothing if the term and
 /// vote are uncertain, or if the log is another member's.
-Result<std::optional<Remains>> read_remains(
+Result<std::optional<Salvage>> read_remains(
     Storage& log, const std::optional<raft::SnapshotMeta>& snapshot,
     const raft_store::StoreOptions& options);
 
 /// Writes a log that opens with a possible loss. Requires: `empty` completes requests when polled
 /// Durable: yes. Errors: no_space, io
 Result<void>
-write_remains(Storage& empty, const Remains& remains, const raft_store::StoreOptions& options);
+write_remains(Storage& empty, const Salvage& remains, const raft_store::StoreOptions& options);
 
 } // namespace promtact::service

@@ -16,8 +16,8 @@
 #include <promtact/wire/frame.hpp>
 #include <promtact/wire/identity.hpp>
 
-#include "forgotten_writes.hpp"
 #include "disk/lineage.hpp"
+#include "forgotten_writes.hpp"
 #include "hosted_machine.hpp"
 
 namespace promtact::service {

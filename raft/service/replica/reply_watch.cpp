@@ -6,8 +6,8 @@
 #include <utility>
 
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/os/log.hpp>
 #include <promtact/base/numbers.hpp>
+#include <promtact/base/os/log.hpp>
 #include <promtact/kv/command.hpp>
 
 namespace promtact::service {

@@ -16,7 +16,7 @@ std::string draw_key(Draws& draws) {
 
 } // namespace
 
-void Ballast::command(std::uint64_t number) {
+void BulkClient::command(std::uint64_t number) {
     Draws draws(world_.seed, Draws::Stream::ballast, number);
     const std::uint64_t kind = draws.between(0, 15);
     const std::string key = draw_key(draws);
@@ -35,7 +35,7 @@ void Ballast::command(std::uint64_t number) {
     write({.op = wire::Op::put, .key = key, .value = value});
 }
 
-void Ballast::write(const wire::Request& request) {
+void BulkClient::write(const wire::Request& request) {
     caller_.call(request, [this, request, resets = resets_](const client::Reply& reply) {
         Key& key = keys_[request.key];
         refused_ = reply.answered && reply.status == wire::Status::refused;
@@ -51,7 +51,7 @@ void Ballast::write(const wire::Request& request) {
 }
 
 /// A lagging leader may count a value that was deleted since, so only a clear case is one.
-void Ballast::check_refusal(const wire::Request& request) {
+void BulkClient::check_refusal(const wire::Request& request) {
     world_.reach(goal::over_quota);
     const Key& key = keys_[request.key];
     const bool grows = request.value.size() > key.value.size() || !key.in_doubt.empty();
@@ -66,13 +66,13 @@ void Ballast::check_refusal(const wire::Request& request) {
     world_.violate("only a write beyond the quota is refused", "that of " + request.key + " was");
 }
 
-void Ballast::read(const wire::Request& request) {
+void BulkClient::read(const wire::Request& request) {
     caller_.call(request, [this, request, resets = resets_](const client::Reply& reply) {
         if (reply.ok() && resets == resets_) check_range(request, reply);
     });
 }
 
-void Ballast::check_range(const wire::Request& request, const client::Reply& reply) {
+void BulkClient::check_range(const wire::Request& request, const client::Reply& reply) {
     const std::size_t limit = request.limit == 0 ? wire::range_items_max : request.limit;
     auto item = reply.items.begin();
     for (auto key = keys_.lower_bound(request.key); key != keys_.end(); ++key) {
@@ -87,7 +87,7 @@ void Ballast::check_range(const wire::Request& request, const client::Reply& rep
     }
 }
 
-void Ballast::see(const std::string& name, const std::string& value) {
+void BulkClient::see(const std::string& name, const std::string& value) {
     Key& key = keys_[name];
     if (value != key.value && !key.in_doubt.contains(value)) {
         const auto shown = [](const std::string& text) {
@@ -99,7 +99,7 @@ void Ballast::see(const std::string& name, const std::string& value) {
     key.value = value;
 }
 
-void Ballast::reset(const Values& values) {
+void BulkClient::reset(const Values& values) {
     ++resets_;
     for (auto& [name, key] : keys_)
         key.value.clear();

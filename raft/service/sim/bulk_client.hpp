@@ -15,11 +15,11 @@
 
 namespace promtact::service_sim {
 
-class Ballast {
+class BulkClient {
   public:
     using Values = std::map<std::string, std::string>;
 
-    Ballast(const World& world, Caller& caller) : world_(world), caller_(caller) {}
+    BulkClient(const World& world, Caller& caller) : world_(world), caller_(caller) {}
 
     [[nodiscard]] static bool owns(std::string_view key) { return key.starts_with('b'); }
     [[nodiscard]] bool idle() const { return caller_.idle(); }

@@ -9,8 +9,8 @@
 #include <utility>
 #include <vector>
 
-#include <promtact/base/os/log.hpp>
 #include <promtact/base/numbers.hpp>
+#include <promtact/base/os/log.hpp>
 #include <promtact/wire/peer.hpp>
 
 namespace promtact::service_sim {

@@ -43,7 +43,7 @@ class Process final : public service::Network {
     /// The value of promtact_`name` in a page of metrics; all bits if it is missing.
     static std::uint64_t metric(const std::string& text, std::string_view name);
     [[nodiscard]] service::Node& node() const { return *node_; }
-    [[nodiscard]] Conduct& conduct() { return conduct_; }
+    [[nodiscard]] ServerOracle& conduct() { return conduct_; }
     [[nodiscard]] const service::ServerOptions& options() const { return options_; }
     /// Up to 2 ticks old.
     [[nodiscard]] const wire::NodeStatus& status() const { return status_; }
@@ -102,7 +102,7 @@ class Process final : public service::Network {
     SimHost& host_;
     const Condition& condition_;
     service::ServerOptions options_;
-    Conduct conduct_;
+    ServerOracle conduct_;
     std::map<ConnectionId, Stream> streams_{};
     std::map<std::uint64_t, Link> links_{};
     std::uint64_t steps_ = 0;

@@ -18,11 +18,11 @@
 
 #include "machine/hosted_machine.hpp"
 #include "sim/admin.hpp"
-#include "sim/oracles/audit.hpp"
-#include "sim/oracles/durability.hpp"
-#include "sim/machine_clients.hpp"
 #include "sim/faults/nemesis.hpp"
 #include "sim/faults/rewind.hpp"
+#include "sim/machine_clients.hpp"
+#include "sim/oracles/audit.hpp"
+#include "sim/oracles/durability.hpp"
 
 namespace promtact::service_sim {
 namespace {

@@ -276,7 +276,7 @@ void Users::begin_history(const Values& values) {
     ++histories_;
     if (ballast_) ballast_->reset(values);
     for (const auto& [key, value] : values) {
-        if (Ballast::owns(key)) continue;
+        if (BulkClient::owns(key)) continue;
         complete(invoke("write", (key + " ").append(value)), HistoryPhase::ok);
     }
     for (auto& [id, call] : open_) {

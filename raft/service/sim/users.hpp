@@ -93,7 +93,7 @@ class Users {
     const World& world_;
     std::vector<std::pair<NodeId, Caller*>> callers_{};
     std::vector<std::pair<const Machine*, Caller*>> readers_{};
-    std::optional<Ballast> ballast_{};
+    std::optional<BulkClient> ballast_{};
     NodeId ballast_machine_{};
     std::uint64_t histories_ = 0;
     std::vector<HistoryEvent> history_{};

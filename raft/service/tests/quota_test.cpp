@@ -3,8 +3,8 @@
 #include <filesystem>
 #include <fstream>
 
-#include "machine/capacity.hpp"
 #include "fixture_internal.hpp"
+#include "machine/capacity.hpp"
 #include "replica/node.hpp"
 
 namespace promtact::service {

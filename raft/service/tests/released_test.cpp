@@ -8,8 +8,8 @@
 #include <promtact/service/backup.hpp>
 #include <promtact/wire/codec.hpp>
 
-#include "machine/state.hpp"
 #include "fixture_internal.hpp"
+#include "machine/state.hpp"
 #include "test_paths.hpp"
 
 namespace promtact::service {

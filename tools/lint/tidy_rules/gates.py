@@ -14,7 +14,7 @@ BODY = re.compile(r"\bResult<GateReport>\s+(\w+)\s*\(\s*const\s+GateContext\s*&\
 def _code_of(tree, gate, source):
     """The gate's own sources, and those of the shared folders it includes from."""
     folders = {f"gates/{gate}/"} | {f"gates/{name}/" for name in re.findall(
-        r'#include "\.\./(\w+_support)/', source.code_with_strings)}
+        r'#include "\.\./(support/\w+)/', source.code_with_strings)}
     return "\n".join(tree.file(path).code for path in tree.paths
                      if path.startswith(tuple(folders)) and path.endswith(".cpp")
                      and not path.endswith("_test.cpp"))

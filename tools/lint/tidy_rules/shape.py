@@ -4,10 +4,11 @@
 
 import ast
 import re
+from collections import Counter
 
 from .tree import Finding, TEST_SUFFIXES
 
-FILE_LINES, FUNCTION_LINES = 700, 70
+FOLDER_FILES, FILE_LINES, FUNCTION_LINES = 40, 700, 70
 COLUMNS, COLUMNS_SCRIPT = 100, 120
 SCRIPT_SUFFIXES = (".sh", ".py", ".cmake", "CMakeLists.txt", ".cmake.in")
 SPDX = "SPDX-License-Identifier:"
@@ -45,6 +46,11 @@ def functions_of(source):
 
 
 def check_length(tree):
+    folders = Counter(source.path.rpartition("/")[0] for source in tree.cpp() if not source.is_test)
+    for folder, count in folders.items():
+        if count > FOLDER_FILES:
+            yield Finding(f"{folder}/", 0, "length",
+                          f"{count} source files, more than {FOLDER_FILES}: split the folder")
     for source in code_files(tree):
         if source.line_count > FILE_LINES:
             yield Finding(source.path, 1, "length",

@@ -32,7 +32,7 @@ def need(program):
 
 
 def parallel(function, items):
-    jobs = int(subprocess.check_output([Path(__file__).resolve().parents[1] / "jobs.sh"]))
+    jobs = int(subprocess.check_output([Path(__file__).resolve().parents[2] / "build/jobs.sh"]))
     with concurrent.futures.ThreadPoolExecutor(max_workers=jobs) as pool:
         for findings in pool.map(function, items):
             yield from findings

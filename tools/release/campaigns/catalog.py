@@ -14,10 +14,10 @@ Words = tuple[str, ...]
 
 EVERYTHING = (".",)
 CI = (r"^\.ci/",)
-VERBS = (r"^tools/maintainers\.mk",)
+VERBS = (r"^tools/build/maintainers\.mk",)
 SCRIPTS = (r"^verification/campaigns/",)
 # Any test and its data, for the campaigns that choose their tests by label.
-TESTS = (r"^(?!docs/|results/|tools/|\.)(?!.*\.md$)", r"^tools/(run_tests|test_output)")
+TESTS = (r"^(?!docs/|results/|tools/|\.)(?!.*\.md$)", r"^tools/build/(run_tests|test_output)")
 
 # The harness may include every unit, so a campaign names only the files of its own commands.
 PROGRAM = (r"^harness/[^/]*$",)
@@ -46,8 +46,9 @@ def ci_step(step: str, minutes: int, what: str, reads: Words = ()) -> Campaign:
 def on_modelled_hosts(name: str, minutes: int, what: str, script: str, program: str) -> Campaign:
     """Unlike the verb of that name, it rewrites no page, and keeps the exit code 77."""
     command = (*PYTHON, f"verification/selftest/etcd_hosts/{script}", program,
-               "build/release/gates/promtact_model_disk")
-    reads = (r"^verification/selftest/etcd_hosts/(?!.*_test\.py)", "^harness/commands/gates", *PROGRAM)
+               "build/release/verification/selftest/promtact_model_disk")
+    reads = (r"^verification/selftest/etcd_hosts/(?!.*_test\.py)",
+             "^harness/commands/gates/", *PROGRAM)
     return Campaign(name, minutes, what, command, reads,
                     built("release", "promtact promtact_host promtact_model_disk"),
                     units=("gates", "chaos"))
@@ -66,7 +67,7 @@ def powercut_campaign(name: str, minutes: int, what: str, *flags: str) -> Campai
     reads = (rf"^{subjects}/(?!README)", r"^examples/powercut/(?!README)",
              "^harness/commands/(powercut|wal)", *PROGRAM)
     return Campaign(name, minutes, what, command, reads, built("dev", "all"),
-                    units=("durability", "cli", "wal_uring"))
+                    units=("powercut", "cli", "wal_uring"))
 
 
 def deep_campaigns() -> list[Campaign]:
@@ -90,7 +91,8 @@ def test_campaigns() -> list[Campaign]:
         ci_step("asan", 120, "unit tests and searches under ASan and UBSan", TESTS),
         ci_step("tsan", 120, "units with threads and searches under TSan", TESTS),
         ci_step("pure", 30, "the build without kernel libraries"),
-        ci_step("gates", 30, "the quick gates pass in their time limit", ("^tools/run_gates",)),
+        ci_step("gates", 30, "the quick gates pass in their time limit",
+                ("^tools/build/run_gates",)),
         ci_step("raft-sweep", 30, "a sweep of new Raft seeds", SCRIPTS),
         Campaign("bench-smoke", 20, "every micro-benchmark builds and runs",
                  (*MAKE, "test", "TARGET=promtact_benchmarks", "LABEL=bench-smoke"), TESTS),
@@ -98,10 +100,11 @@ def test_campaigns() -> list[Campaign]:
                  (*PYTHON, "verification/campaigns/growth.py", PROMTACT),
                  (*SCRIPTS, "^examples/scenarios/"), built("release", "promtact")),
         Campaign("rolling-upgrade", 45, "a running service upgrades from the last release and back",
-                 ("tools/release/upgrade_test.sh", PROMTACT), ("upgrade_test", "^tools/lint/tidy_rules/changes"),
-                 built("release", "promtact")),
+                 ("tools/release/upgrade_test.sh", PROMTACT),
+                 ("upgrade_test", "^tools/lint/tidy_rules/changes"), built("release", "promtact")),
         Campaign("archive", 30, "a build from the source archive passes the host's gates",
-                 ("tools/release/archive_test.sh",), ("^tools/.*archive", r"^\.gitattributes", *CI)),
+                 ("tools/release/archive_test.sh",),
+                 ("^tools/.*archive", r"^\.gitattributes", *CI)),
         Campaign("mutant-tests", 30, "the mutants build, and a sample of them is killed",
                  (*MAKE, "mutants"), TESTS + VERBS),
         Campaign("campaign-tests", 45, "the tests labelled campaign, except the 3 longest",
@@ -114,7 +117,7 @@ def test_campaigns() -> list[Campaign]:
                           "watch_probed.py", PROMTACT),
         Campaign("newest-debian", 60, "the build with Debian testing's compiler and libraries",
                  ("env", "SUITE=testing", "tools/release/bare_debian.sh", "release"),
-                 ("^tools/bare_debian", *CI)),
+                 ("^tools/release/bare_debian", *CI)),
         ci_step("slow", 90, "the tests that take too long for CI",  # some run a guide's commands
                 (r"^(?!results/|docs/accuracy/|CHANGELOG|README)",)),
         on_modelled_hosts("test-hosts", 150, "the gates agree with etcd on modelled hosts",

@@ -17,7 +17,7 @@ SUMMARY = "results/RELEASE.md"
 # Every other file is the product. If it is in no unit, as the build system is, every campaign
 # depends on it. A file that nobody has thought of therefore costs a rerun, and keeps no stale pass.
 OUTSIDE_PRODUCT = re.compile(
-    r"^(\.|docs/|results/|tools/|gates/testing/|verification/(campaigns|findings|kernels)/)"
+    r"^(\.|docs/|results/|tools/|gates/testing/|verification/(campaigns|selftest)/)"
     r"|/(corpus|subjects|testdata|tests)/|\.md$|_(test|bench|fuzz|campaign)\.(cpp|py|sh)$")
 TEMPLATE_PAGE = re.compile(r"harness/templates/.*\.md$")  # compiled into the program
 

@@ -12,7 +12,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-TOP = Path(__file__).resolve().parents[2]
+TOP = Path(__file__).resolve().parents[3]
 COMMON = Path("/usr/share/common-licenses")
 # NOTICE names these. The LGPL 3 is a supplement to the GPL 3, and the BPF programs are GPL 2.
 ALWAYS = {"GPL-2", "GPL-3", "LGPL-2.1", "LGPL-3"}

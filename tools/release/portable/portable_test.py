@@ -19,7 +19,7 @@ import unittest
 import urllib.request
 from pathlib import Path
 
-TOP = Path(__file__).resolve().parents[2]
+TOP = Path(__file__).resolve().parents[3]
 BUILD = Path(sys.argv[1]).absolute()
 PORTABLE, ORDINARY = BUILD / "portable/promtact", BUILD / "bin/promtact"
 NOBODY = 65534
@@ -99,8 +99,8 @@ class File(Scratch):
             self.assertTrue(path.read_text(encoding="utf-8").strip() in text, path)
 
     def test_packaging_refuses_the_ordinary_program(self):
-        refused = run(sys.executable, TOP / "tools/release/portable/package.py", ORDINARY, self.work,
-                      exits=(1,))
+        refused = run(sys.executable, TOP / "tools/release/portable/package.py", ORDINARY,
+                      self.work, exits=(1,))
         self.assertIn("is not the portable file", refused.stderr)
         self.assertEqual(list(self.work.iterdir()), [])
 

@@ -11,7 +11,7 @@
 set -euo pipefail
 (($# == 2 || $# == 3)) || { sed -n '5,10s/^# \?//p' "$0" >&2; exit 2; }
 die() { echo "portable-sources: $1" >&2; exit 1; }
-top=$(realpath "$(dirname "$0")/../..")
+top=$(realpath "$(dirname "$0")/../../..")
 program=("${@:3}" "$1")
 machine=x86_64
 [[ $("${program[@]}" version) != *linux/arm64* ]] || machine=aarch64

@@ -7,7 +7,7 @@
 #
 # MIRROR names a Debian archive to use instead of those in this machine's apt sources.
 set -euo pipefail
-cd "$(dirname "$0")/../.."
+cd "$(dirname "$0")/../../.."
 # shellcheck source=tools/release/portable/private_apt.sh
 source tools/release/portable/private_apt.sh
 sysroot=$PWD/build/arm64/sysroot

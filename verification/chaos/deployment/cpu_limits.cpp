@@ -9,8 +9,8 @@
 #include <unistd.h>
 
 #include <promtact/base/host/kernel_text.hpp>
-#include <promtact/base/os/list_directory.hpp>
 #include <promtact/base/host/mount_table.hpp>
+#include <promtact/base/os/list_directory.hpp>
 #include <promtact/base/text.hpp>
 
 #include "cpu_limits_internal.hpp"

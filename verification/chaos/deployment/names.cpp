@@ -102,11 +102,12 @@ Result<void> NameServer::open() {
     return {};
 }
 
-Result<void> NameServer::configure(const Machine& machine, std::uint32_t host) const {
+Result<void> NameServer::configure(const sandbox::Machine& machine, std::uint32_t host) const {
     const bool clients = host == netns::Fabric::clients;
-    const std::string name = clients ? host_name(host) : host_names_of(plan_.cluster, host)[0];
+    const std::string name =
+        clients ? sandbox::host_name(host) : host_names_of(plan_.cluster, host)[0];
     const std::string own = fabric_.address_of(host).text() + " " + name + "\n";
-    std::vector<Cover> covers{
+    std::vector<sandbox::Cover> covers{
         {"/etc/hosts", own + foreign_hosts(zone_)}, {"/etc/hostname", name + "\n"}};
     if (clients) { // the nodes inherit its mounts
         covers.push_back(
@@ -117,7 +118,7 @@ Result<void> NameServer::configure(const Machine& machine, std::uint32_t host) c
     return machine.run(fabric_.host(host), [&]() -> Result<void> {
         if (::sethostname(name.data(), name.size()) != 0)
             return Error::from_errno(errno, "set the host name " + name);
-        return cover_files(covers);
+        return sandbox::cover_files(covers);
     });
 }
 

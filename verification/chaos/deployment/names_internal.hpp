@@ -9,8 +9,8 @@
 
 #include <netinet/in.h>
 
-#include <promtact/sandbox/machine.hpp>
 #include <promtact/chaos/network.hpp>
+#include <promtact/sandbox/machine.hpp>
 
 #include "zone_internal.hpp"
 
@@ -33,7 +33,7 @@ class NameServer {
     /// Errors: unsupported if the host has no /etc/resolv.conf to cover
     Result<void> open();
     /// Gives a new machine its name, and makes it use this server. The clients' comes first.
-    Result<void> configure(const Machine& machine, std::uint32_t host) const;
+    Result<void> configure(const sandbox::Machine& machine, std::uint32_t host) const;
     /// Also after the host has got a new network namespace.
     Result<void> listen(std::uint32_t host);
     /// On a container network, a node has its names only while it is up.

@@ -107,7 +107,8 @@ Placeholders position_of(const Cluster& cluster, std::uint32_t node) {
 }
 
 std::vector<std::string> host_names_of(const Cluster& cluster, std::uint32_t node) {
-    std::vector<std::string> names{cluster.roles.empty() ? host_name(node) : "{role}-{index}"};
+    std::vector<std::string> names{
+        cluster.roles.empty() ? sandbox::host_name(node) : "{role}-{index}"};
     for (const NodeSettings& one : cluster.settings) {
         if (!one.nodes.empty() && std::ranges::count(one.nodes, node) == 0) continue;
         if (one.host_name) names[0] = *one.host_name;

@@ -112,7 +112,7 @@ Zone::Zone(const Plan& plan) {
     for (std::uint32_t host = 0; host <= plan.scenario.nodes; ++host) {
         std::vector<std::string> names;
         if (host != netns::Fabric::clients) names = host_names_of(plan.cluster, host);
-        names.push_back(host_name(host));
+        names.push_back(sandbox::host_name(host));
         for (const std::string& name : names)
             hosts[folded_name(name)].insert(host);
         const netns::TestAddress address = address_of(plan.cluster, host);

@@ -40,14 +40,13 @@ std::uint64_t allocated_blocks(const std::filesystem::path& directory) {
 
 // Names first, because one undone rename often explains the rest.
 std::vector<std::string>
-changes_since(const Result<powercut::FileTree>& before, const std::filesystem::path& directory) {
-    auto all = before ? powercut::find_changes(*before, directory) : before.error();
+changes_since(const Result<block::FileTree>& before, const std::filesystem::path& directory) {
+    auto all = before ? block::find_changes(*before, directory) : before.error();
     if (!all) return {"its files could not be compared: " + describe(all.error())};
-    std::ranges::stable_sort(*all, {}, &powercut::FileChange::kind);
+    std::ranges::stable_sort(*all, {}, &block::FileChange::kind);
     std::vector<std::string> sentences;
-    for (const powercut::FileChange& one : *all) {
-        if (one.kind != powercut::FileChange::Kind::partly_compared)
-            sentences.push_back(one.sentence);
+    for (const block::FileChange& one : *all) {
+        if (one.kind != block::FileChange::Kind::partly_compared) sentences.push_back(one.sentence);
     }
     return sentences;
 }
@@ -56,7 +55,7 @@ class BlockDisk final : public NodeDisk {
   public:
     BlockDisk(
         const Plan& plan, const std::filesystem::path& out, std::uint32_t node,
-        powercut::Volume volume)
+        block::Volume volume)
         : NodeDisk(plan, out, node), volume_(std::move(volume)) {}
     Result<void> prepare();
 
@@ -64,7 +63,7 @@ class BlockDisk final : public NodeDisk {
     Result<void> healthy() override { return volume_.healthy(); }
     Result<void> sync() override;
     Result<void> mark_unused() override {
-        PROMTACT_TRY_ASSIGN(seeded_, powercut::list_tree(data()));
+        PROMTACT_TRY_ASSIGN(seeded_, block::list_tree(data()));
         return sync();
     }
     void start(std::uint32_t id, DiskAction action, const DiskParams& params) override {
@@ -89,7 +88,7 @@ class BlockDisk final : public NodeDisk {
     void save() override;
 
   private:
-    using Hold = powercut::FlushHold;
+    using Hold = block::FlushHold;
     struct Applied {
         DiskAction action = DiskAction::none;
         DiskParams params{};
@@ -101,7 +100,7 @@ class BlockDisk final : public NodeDisk {
         bool exposed = false;             // `lost`: a cut came before the next real flush
     };
     [[nodiscard]] std::uint64_t counter(DiskAction action) const;
-    [[nodiscard]] powercut::Behaviour behaviour() const;
+    [[nodiscard]] block::Behaviour behaviour() const;
     [[nodiscard]] bool any_active(DiskAction action) const;
     void update_counters();
     [[nodiscard]] bool has_own_files() const;
@@ -111,12 +110,12 @@ class BlockDisk final : public NodeDisk {
     Result<void> fill_completely();
     Result<void> restore_free_space();
     bool ran_out_of_space();
-    [[nodiscard]] Result<powercut::FileTree> capture() const;
+    [[nodiscard]] Result<block::FileTree> capture() const;
 
-    powercut::Volume volume_;
+    block::Volume volume_;
     std::map<std::uint32_t, Applied> faults_{};
-    powercut::FileTree durable_{}; // at the last mount
-    powercut::FileTree seeded_{};  // at mark_unused()
+    block::FileTree durable_{}; // at the last mount
+    block::FileTree seeded_{};  // at mark_unused()
     bool mounted_ = true;
     bool was_cut_ = false;
     bool used_ = false;                 // the node has created a file here
@@ -155,7 +154,7 @@ Result<void> BlockDisk::sync() {
 }
 
 std::uint64_t BlockDisk::counter(DiskAction action) const {
-    const powercut::Counters counters = volume_.counters();
+    const block::Counters counters = volume_.counters();
     switch (action) {
     case DiskAction::slow:
         return counters.delayed;
@@ -199,8 +198,8 @@ bool BlockDisk::damaged() const {
 }
 
 // Of overlapping faults of one kind, the higher probability and the sum of the delays apply.
-powercut::Behaviour BlockDisk::behaviour() const {
-    powercut::Behaviour wanted{.slow_ppm = 0, .failing_ppm = 0, .ignoring_ppm = 0};
+block::Behaviour BlockDisk::behaviour() const {
+    block::Behaviour wanted{.slow_ppm = 0, .failing_ppm = 0, .ignoring_ppm = 0};
     for (const auto& entry : faults_) {
         const Applied& fault = entry.second;
         if (!fault.active) continue;
@@ -230,7 +229,7 @@ bool BlockDisk::has_own_files() const {
     const auto same = [](const auto& one, const auto& other) {
         return one.first == other.first && one.second.changed_ns == other.second.changed_ns;
     };
-    return !std::ranges::equal(seeded_, powercut::list_tree(data()).value_or({}), same);
+    return !std::ranges::equal(seeded_, block::list_tree(data()).value_or({}), same);
 }
 
 void BlockDisk::update_counters() {
@@ -363,11 +362,11 @@ void BlockDisk::count(std::uint32_t id, FaultReport& report) const {
 }
 
 // The disk is off, so nothing that this causes can reach it.
-Result<powercut::FileTree> BlockDisk::capture() const {
+Result<block::FileTree> BlockDisk::capture() const {
     // A read of ours that returned a flipped bit would count as the node's, and excuse its exit.
     const bool rotten = volume_.counters().flipped_bits > 0;
     constexpr std::uint64_t compared_bytes_max = std::uint64_t{16} << 20;
-    return powercut::capture_tree(data(), durable_, rotten ? 0 : compared_bytes_max);
+    return block::capture_tree(data(), durable_, rotten ? 0 : compared_bytes_max);
 }
 
 Result<void> BlockDisk::power_on(std::optional<std::uint32_t> id) {
@@ -375,7 +374,7 @@ Result<void> BlockDisk::power_on(std::optional<std::uint32_t> id) {
     const std::uint64_t seed = seed_of_cut(id.value_or(0));
     release_sync();
     update_counters(); // the page cache still shows what the cut takes away
-    const Result<powercut::FileTree> before = id ? capture() : powercut::FileTree{};
+    const Result<block::FileTree> before = id ? capture() : block::FileTree{};
     for (auto& entry : faults_) {
         Applied& fault = entry.second;
         const bool unflushed = fault.active || fault.flushes_at_end == volume_.counters().flushes;
@@ -385,15 +384,15 @@ Result<void> BlockDisk::power_on(std::optional<std::uint32_t> id) {
     mounted_ = false;
     was_cut_ = true;
     PROMTACT_TRY_ASSIGN(
-        const powercut::Cut cut,
-        volume_.settle(id ? powercut::draw_keep(seed) : powercut::Keep::everything, seed));
+        const block::Cut cut,
+        volume_.settle(id ? block::draw_keep(seed) : block::Keep::everything, seed));
     if (id) record_cut(*id, used_, cut, {}); // even if it does not mount
     failed_at_mount_ = counter(DiskAction::eio);
     PROMTACT_TRY(volume_.mount());
     mounted_ = true;
     if (before) PROMTACT_TRY(volume_.complete_half_done(*before));
     if (id) record_cut(*id, used_, cut, changes_since(before, data()));
-    durable_ = powercut::list_tree(data()).value_or({});
+    durable_ = block::list_tree(data()).value_or({});
     PROMTACT_TRY(restore_free_space());
     // A fault that ends in this step must not hit the new file system.
     for (auto& entry : faults_)
@@ -413,11 +412,11 @@ void BlockDisk::save() {
 
 Result<std::unique_ptr<NodeDisk>>
 block_disk(const Plan& plan, const std::filesystem::path& out, std::uint32_t node) {
-    const powercut::VolumeOptions options{
+    const block::VolumeOptions options{
         .mount_point = out / "disks" / std::to_string(node),
-        .file_system = *powercut::file_system_named(plan.cluster.disk->file_system),
+        .file_system = *block::file_system_named(plan.cluster.disk->file_system),
         .size_bytes = plan.cluster.disk->size.value};
-    PROMTACT_TRY_ASSIGN(powercut::Volume volume, powercut::Volume::create(options));
+    PROMTACT_TRY_ASSIGN(block::Volume volume, block::Volume::create(options));
     auto disk = std::make_unique<BlockDisk>(plan, out, node, std::move(volume));
     PROMTACT_TRY(disk->prepare());
     return std::unique_ptr<NodeDisk>(std::move(disk));

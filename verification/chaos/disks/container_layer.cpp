@@ -63,7 +63,7 @@ Result<void> ContainerLayer::mount_over(const sandbox::Root& root) const {
 }
 
 Result<void> ContainerLayer::mount(
-    sandbox::Root root, const Machine& machine, const netns::Namespace& where,
+    sandbox::Root root, const sandbox::Machine& machine, const netns::Namespace& where,
     std::span<const sandbox::Share> shares) {
     PROMTACT_ASSERT(!mounted_);
     PROMTACT_TRY(machine.run(where, [&] { return mount_over(root); }));
@@ -73,7 +73,8 @@ Result<void> ContainerLayer::mount(
     return root.mount(machine, where, shares);
 }
 
-Result<void> ContainerLayer::unmount(const Machine& machine, const netns::Namespace& where) {
+Result<void>
+ContainerLayer::unmount(const sandbox::Machine& machine, const netns::Namespace& where) {
     if (!std::exchange(mounted_, false)) return {};
     return machine.run(where, []() -> Result<void> {
         for (const char* path : {sandbox::root_mount_point, container_layer::mount_point}) {

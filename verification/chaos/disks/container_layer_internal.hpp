@@ -20,10 +20,10 @@ class ContainerLayer {
     [[nodiscard]] bool mounted() const { return mounted_; }
     /// Like Root::mount(), below this layer. Requires: it is not mounted
     Result<void> mount(
-        sandbox::Root root, const Machine& machine, const netns::Namespace& where,
+        sandbox::Root root, const sandbox::Machine& machine, const netns::Namespace& where,
         std::span<const sandbox::Share> shares);
     /// If it is mounted. This syncs the disk, so in a power cut that must be off already.
-    Result<void> unmount(const Machine& machine, const netns::Namespace& where);
+    Result<void> unmount(const sandbox::Machine& machine, const netns::Namespace& where);
     /// Requires: it is not mounted
     Result<void> erase() const;
 

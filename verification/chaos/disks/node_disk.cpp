@@ -9,8 +9,8 @@ namespace promtact::chaos {
 
 Result<void> check_disk_support(const Plan& plan) {
     if (!plan.cluster.disk) return {};
-    const auto kind = powercut::file_system_named(plan.cluster.disk->file_system);
-    return kind ? powercut::check_host(*kind) : posix::check_host();
+    const auto kind = block::file_system_named(plan.cluster.disk->file_system);
+    return kind ? block::check_host(*kind) : crash_model::check_host();
 }
 
 Result<std::unique_ptr<NodeDisk>>
@@ -24,7 +24,7 @@ std::uint64_t NodeDisk::seed_of_cut(std::uint32_t id) const {
 }
 
 void NodeDisk::record_cut(
-    std::uint32_t id, bool used, const powercut::Cut& cut, std::vector<std::string> changes) {
+    std::uint32_t id, bool used, const block::Cut& cut, std::vector<std::string> changes) {
     constexpr std::size_t changes_max = 100;
     if (const std::size_t all = changes.size(); all > changes_max) {
         changes.resize(changes_max);

@@ -7,8 +7,8 @@
 #include <map>
 
 #include <promtact/base/os/process.hpp>
-#include <promtact/chaos/run.hpp>
 #include <promtact/block/volume.hpp>
+#include <promtact/chaos/run.hpp>
 
 #include "disk_support_internal.hpp"
 
@@ -91,7 +91,7 @@ class NodeDisk {
     [[nodiscard]] std::uint64_t seed_of_cut(std::uint32_t id) const;
     /// For count(). `used`: the node has had files here.
     void record_cut(
-        std::uint32_t id, bool used, const powercut::Cut& cut, std::vector<std::string> changes);
+        std::uint32_t id, bool used, const block::Cut& cut, std::vector<std::string> changes);
 
     const Plan* plan_;
     std::filesystem::path out_;

@@ -65,7 +65,7 @@ OutsideFiles::OutsideFiles(std::uint32_t node, const std::filesystem::path& out)
 }
 
 Result<void> OutsideFiles::move_to(
-    const Machine& machine, const netns::Namespace& where, bool in_root,
+    const sandbox::Machine& machine, const netns::Namespace& where, bool in_root,
     std::span<const sandbox::Share> shares, std::span<const sandbox::Share> volumes) {
     for (auto& [identity, file] : files_)
         file.facts.left_behind |= in_root != in_root_ && file.facts.under_load && !file.wiped;

@@ -21,7 +21,7 @@ class OutsideFiles {
     /// Follows the node to a new machine or root. `shares` are what its programs mount outside the
     /// disk.
     Result<void> move_to(
-        const Machine& machine, const netns::Namespace& where, bool in_root,
+        const sandbox::Machine& machine, const netns::Namespace& where, bool in_root,
         std::span<const sandbox::Share> shares, std::span<const sandbox::Share> volumes);
     /// After move_to(), for a root whose writes go to the disk.
     void ignore_root() { places_.erase(places_.begin()); }

@@ -206,7 +206,8 @@ Result<void> Actions::run(ActionReport& current) {
             return {};
         }
         if (code) {
-            last_failure_ = action.command[0] + " " + describe_exit(*code) + point_to_log(log);
+            last_failure_ =
+                action.command[0] + " " + sandbox::describe_exit(*code) + point_to_log(log);
             if (action.may_fail) {
                 tolerate(current, last_failure_);
                 return {};

@@ -5,8 +5,8 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include <promtact/base/text/json_line.hpp>
 #include <promtact/base/numbers.hpp>
+#include <promtact/base/text/json_line.hpp>
 #include <promtact/workload/driver.hpp>
 #include <promtact/workload/json_lines.hpp>
 

@@ -15,8 +15,8 @@
 
 #include "control_internal.hpp"
 #include "hub_internal.hpp"
-#include "tracing/wall_clock_internal.hpp"
 #include "plan/hosted_plan_internal.hpp"
+#include "tracing/wall_clock_internal.hpp"
 #include "verdict/violations_internal.hpp"
 
 namespace promtact::chaos::hosted {

@@ -4,8 +4,8 @@
 
 #include <fmt/core.h>
 
-#include <promtact/base/text/json_line.hpp>
 #include <promtact/base/text.hpp>
+#include <promtact/base/text/json_line.hpp>
 
 #include "control_internal.hpp"
 #include "ledger_internal.hpp"

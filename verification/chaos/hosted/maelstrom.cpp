@@ -5,8 +5,8 @@
 #include <fmt/core.h>
 
 #include <promtact/base/choice.hpp>
-#include <promtact/base/text/json_line.hpp>
 #include <promtact/base/text.hpp>
+#include <promtact/base/text/json_line.hpp>
 
 #include "control_internal.hpp"
 #include "maelstrom_internal.hpp"

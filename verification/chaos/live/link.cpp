@@ -11,8 +11,8 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include <promtact/base/storage/held_disks.hpp>
 #include <promtact/base/host/job_limits.hpp>
+#include <promtact/base/storage/held_disks.hpp>
 #include <promtact/base/text/shell_word.hpp>
 #include <promtact/sandbox/sandbox.hpp>
 #include <promtact/sandbox/verdict.hpp>
@@ -55,10 +55,10 @@ std::string banner(const LinkOptions& options, const netns::Fabric& fabric) {
         enter(near_end), peer);
 }
 
-Result<Sandbox> start_command(const LinkOptions& options, const netns::Namespace& where) {
-    std::optional<Result<Sandbox>> started;
+Result<sandbox::Sandbox> start_command(const LinkOptions& options, const netns::Namespace& where) {
+    std::optional<Result<sandbox::Sandbox>> started;
     const auto start = [&] {
-        started.emplace(start_test(where, foreground(options.command), options.invoker));
+        started.emplace(start_test(where, sandbox::foreground(options.command), options.invoker));
     };
     const auto warn = [&options](const std::string& text) { options.progress("warning: " + text); };
     options.loopback ? with_own_name(start, warn) : start();
@@ -78,9 +78,10 @@ Result<int> hold(const LinkOptions& options, const netns::Fabric& fabric, LinkFa
         if (options.loopback) return misuse("with --loopback, start the server on localhost");
         return Answer{.fd = fabric.host(far_end).fd()};
     };
-    std::optional<Sandbox> command;
+    std::optional<sandbox::Sandbox> command;
     if (!options.command.empty()) {
-        PROMTACT_TRY_ASSIGN(Sandbox started, start_command(options, fabric.host(near_end)));
+        PROMTACT_TRY_ASSIGN(
+            sandbox::Sandbox started, start_command(options, fabric.host(near_end)));
         command.emplace(std::move(started));
     }
     while (options.signal() == 0) {

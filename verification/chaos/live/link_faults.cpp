@@ -8,8 +8,8 @@
 #include <promtact/base/text.hpp>
 
 #include "faults/relay_internal.hpp"
-#include "link_faults_internal.hpp"
 #include "idle_connections_internal.hpp"
+#include "link_faults_internal.hpp"
 
 namespace promtact::chaos::live {
 namespace {

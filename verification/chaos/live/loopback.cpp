@@ -19,11 +19,12 @@ namespace promtact::chaos::live {
 namespace loopback {
 namespace {
 
-Result<Sandbox> start(const RunOptions& options, const netns::Namespace& where, Report& report) {
-    process::Options test = foreground(options.command);
+Result<sandbox::Sandbox>
+start(const RunOptions& options, const netns::Namespace& where, Report& report) {
+    process::Options test = sandbox::foreground(options.command);
     if (options.unattended)
         test = {.argv = options.command, .log = options.out / "logs/command.log"};
-    std::optional<Result<Sandbox>> started;
+    std::optional<Result<sandbox::Sandbox>> started;
     with_own_name(
         [&] {
             started.emplace(start_test(
@@ -76,7 +77,7 @@ run_on_loopback(const Plan& plan, const RunOptions& options, Network& network, R
     Forwarder forwarder;
     const std::vector<std::uint16_t>& ports = plan.cluster.loopback->forward;
     PROMTACT_TRY(forwarder.start(where, {ports.begin(), ports.end()}, options.invoker));
-    PROMTACT_TRY_ASSIGN(Sandbox test, loopback::start(options, where, report));
+    PROMTACT_TRY_ASSIGN(sandbox::Sandbox test, loopback::start(options, where, report));
     const auto now_ns = [began = monotonic_ns()] { return monotonic_ns() - began; };
     while (poll_command(plan, options, test, now_ns(), report) && !report.command_exit) {
         if (options.interrupted()) {

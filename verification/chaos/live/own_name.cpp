@@ -51,7 +51,7 @@ void with_own_name(
         if (::unshare(CLONE_NEWNS) != 0 ||
             ::mount("none", "/", "none", MS_REC | MS_SLAVE, nullptr) != 0)
             return Error::from_errno(errno, "make the mounts private");
-        return cover_files({{"/etc/hosts", wanted}});
+        return sandbox::cover_files({{"/etc/hosts", wanted}});
     };
     Result<void> covered;
     std::thread([&] {

@@ -5,7 +5,7 @@ promtact_library(node_host UNIT verification/chaos/node_host
   DEPENDS promtact::base
   PRIVATE promtact::chaos promtact::cli promtact::netns promtact::sim_main fmt::fmt)
 promtact_test(node_host FILES hosted_test.cpp
-  DEPENDS promtact::node_host promtact::chaos_search promtact::scenario)
+  DEPENDS promtact::node_host promtact::search promtact::scenario)
 promtact_fuzz(node_host datagram_fuzz.cpp DEPENDS promtact::node_host)
 foreach(suite IN ITEMS Liveness Workloads)
   promtact_script_test(ChaosPrograms.${suite} KERNEL TIMEOUT 900 LABELS kernel chaos

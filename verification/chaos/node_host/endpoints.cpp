@@ -15,8 +15,8 @@
 
 #include <promtact/base/durations.hpp>
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/text/json_line.hpp>
 #include <promtact/base/numbers.hpp>
+#include <promtact/base/text/json_line.hpp>
 #include <promtact/cli/word.hpp>
 #include <promtact/netns/fabric.hpp>
 #include <promtact/node_host/host.hpp>
@@ -54,7 +54,7 @@ std::string excerpt(std::string_view line) {
         line.size() > bytes_max ? "..." : "");
 }
 
-Result<void> Station::open(std::vector<std::string> command) {
+Result<void> Endpoints::open(std::vector<std::string> command) {
     std::optional<std::string> line;
     while (!(line = hub_.take_line())) {
         if (!hub_.receive() && hub_.ended())
@@ -66,7 +66,7 @@ Result<void> Station::open(std::vector<std::string> command) {
     return start_program(std::move(command));
 }
 
-Result<void> Station::bind_port() {
+Result<void> Endpoints::bind_port() {
     socket_ = UniqueFd(::socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0));
     if (!socket_) return Error::from_errno(errno, "open a UDP socket");
     // The messages to a paused node wait here.
@@ -79,7 +79,7 @@ Result<void> Station::bind_port() {
     return Error::from_errno(errno, "bind the node's UDP port");
 }
 
-Result<void> Station::start_program(std::vector<std::string> command) {
+Result<void> Endpoints::start_program(std::vector<std::string> command) {
     std::array<int, 2> in{};
     std::array<int, 2> out{};
     if (::pipe2(in.data(), O_CLOEXEC) != 0 || ::pipe2(out.data(), O_CLOEXEC) != 0)
@@ -99,7 +99,7 @@ Result<void> Station::start_program(std::vector<std::string> command) {
     return {};
 }
 
-void Station::receive_datagrams() {
+void Endpoints::receive_datagrams() {
     constexpr int datagrams_max = 65'536;
     std::array<char, 2048> buffer{};
     for (int count = 0; count < datagrams_max; ++count) {
@@ -117,7 +117,7 @@ void Station::receive_datagrams() {
     }
 }
 
-Result<bool> Station::wait(milliseconds time, int other) {
+Result<bool> Endpoints::wait(milliseconds time, int other) {
     if (hub_.ended()) return Error{Errc::system, 0, "the runner has ended"};
     if (output_.ended()) return Error{Errc::format, 0, "it closed its standard output"};
     if (output_.partial_bytes() > sim::program::line_bytes_max)
@@ -140,7 +140,7 @@ Result<bool> Station::wait(milliseconds time, int other) {
 }
 
 // No turn counts for more than its slice, so that a pause of the node is no timeout.
-Result<std::string> Station::ask_program(std::string_view line) {
+Result<std::string> Endpoints::ask_program(std::string_view line) {
     constexpr milliseconds slice{100};
     const std::chrono::nanoseconds patience(setup_.patience_ns);
     input_.send(line);
@@ -156,11 +156,11 @@ Result<std::string> Station::ask_program(std::string_view line) {
         fmt::format("it did not answer {} within {}", excerpt(line), format_duration(patience))};
 }
 
-void Station::tell_hub(std::string_view what, std::string_view value, std::string_view more) {
+void Endpoints::tell_hub(std::string_view what, std::string_view value, std::string_view more) {
     hub_.send(fmt::format(R"({{"do":"{}","value":{}{}}})", what, value, more));
 }
 
-void Station::send(std::uint32_t to, std::string_view text) {
+void Endpoints::send(std::uint32_t to, std::string_view text) {
     PROMTACT_ASSERT(to - 1 < setup_.nodes);
     if (to == setup_.node) return own_.push_back({to, std::string(text)});
     if (sent_.empty()) tell_hub("sent");
@@ -173,7 +173,7 @@ void Station::send(std::uint32_t to, std::string_view text) {
     }
 }
 
-std::vector<Message> Station::from_nodes() {
+std::vector<Message> Endpoints::from_nodes() {
     // A message that arrived during a sync or a pause must not be given up as lost.
     const std::uint64_t now_ns = setup_.hold_ns > 0 ? ns_on<std::chrono::steady_clock>() : 0;
     if (setup_.hold_ns > 0) receive_datagrams();
@@ -185,7 +185,7 @@ std::vector<Message> Station::from_nodes() {
     return all;
 }
 
-int Station::end(const Error& error) {
+int Endpoints::end(const Error& error) {
     if (!program_ || hub_.ended()) {
         fmt::print(stderr, "error: {}\n", describe(error));
         return 2;
@@ -212,7 +212,8 @@ int Station::end(const Error& error) {
 
 int run(std::span<const std::string> arguments) {
     const std::uint64_t hub = arguments.size() < 3 ? 0 : parse_u64(arguments[0]).value_or(0);
-    Station station(UniqueFd(hub > STDERR_FILENO && hub <= INT32_MAX ? static_cast<int>(hub) : -1));
+    Endpoints station(
+        UniqueFd(hub > STDERR_FILENO && hub <= INT32_MAX ? static_cast<int>(hub) : -1));
     static_cast<void>(std::signal(SIGPIPE, SIG_IGN));
     const auto command = arguments.subspan(std::min<std::size_t>(2, arguments.size()));
     Result<void> ended = station.open({command.begin(), command.end()});

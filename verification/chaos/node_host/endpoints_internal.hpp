@@ -39,9 +39,9 @@ struct Message {
 };
 
 /// Main thread. Its errors have the code `format` or `timeout` if the program is to blame.
-class Station {
+class Endpoints {
   public:
-    explicit Station(UniqueFd hub) : hub_(std::move(hub)) {}
+    explicit Endpoints(UniqueFd hub) : hub_(std::move(hub)) {}
 
     /// Reads the setup, binds the node's port and starts the program.
     Result<void> open(std::vector<std::string> command);
@@ -85,8 +85,8 @@ class Station {
 };
 
 /// These return only when the host must end.
-Result<void> host_node_program(Station& station, const std::filesystem::path& data);
-Result<void> host_maelstrom_program(Station& station);
+Result<void> host_node_program(Endpoints& station, const std::filesystem::path& data);
+Result<void> host_maelstrom_program(Endpoints& station);
 
 /// The start of a line, fit for a message.
 std::string excerpt(std::string_view line);

@@ -9,10 +9,10 @@
 
 #include <fmt/core.h>
 
-#include <promtact/base/text/base64.hpp>
-#include <promtact/base/text/json_line.hpp>
 #include <promtact/base/os/list_directory.hpp>
 #include <promtact/base/os/read_file.hpp>
+#include <promtact/base/text/base64.hpp>
+#include <promtact/base/text/json_line.hpp>
 
 #include "files_internal.hpp"
 

@@ -11,7 +11,7 @@
 namespace promtact::node_host {
 namespace {
 
-Result<void> route(Station& station, const std::string& line, std::uint64_t& sent) {
+Result<void> route(Endpoints& station, const std::string& line, std::uint64_t& sent) {
     JsonProblems problems;
     const std::optional<JsonValue> message = parse_json(line, problems);
     if (message) {
@@ -41,7 +41,7 @@ Result<void> route(Station& station, const std::string& line, std::uint64_t& sen
 
 } // namespace
 
-Result<void> host_maelstrom_program(Station& station) {
+Result<void> host_maelstrom_program(Endpoints& station) {
     station.tell_hub("hello");
     for (bool has_spoken = false;;) {
         PROMTACT_TRY(station.wait(std::chrono::milliseconds(50)));

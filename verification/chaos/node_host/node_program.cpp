@@ -9,8 +9,8 @@
 
 #include <promtact/base/text/json_line.hpp>
 
-#include "files_internal.hpp"
 #include "endpoints_internal.hpp"
+#include "files_internal.hpp"
 
 namespace promtact::node_host {
 namespace {
@@ -27,7 +27,7 @@ Error bad_answer(std::string_view event, std::string_view answer, const Error& c
 
 class NodeProgram {
   public:
-    explicit NodeProgram(Station& station)
+    explicit NodeProgram(Endpoints& station)
         : station_(station), setup_(station.setup()), now_(std::max<std::uint64_t>(setup_.now, 1)) {
     }
 
@@ -199,7 +199,7 @@ class NodeProgram {
         return {};
     }
 
-    Station& station_;
+    Endpoints& station_;
     const Setup& setup_;
     Files files_{};
     std::uint64_t now_;
@@ -211,7 +211,7 @@ class NodeProgram {
 
 } // namespace
 
-Result<void> host_node_program(Station& station, const std::filesystem::path& data) {
+Result<void> host_node_program(Endpoints& station, const std::filesystem::path& data) {
     return NodeProgram(station).run(data);
 }
 

@@ -62,7 +62,7 @@ struct Copier {
 } // namespace
 } // namespace command_files
 
-Result<void> CommandFiles::open(const Machine& clients, const netns::Fabric& fabric) {
+Result<void> CommandFiles::open(const sandbox::Machine& clients, const netns::Fabric& fabric) {
     struct stat host {};
     if (::stat("/tmp", &host) != 0) return {};
     return clients.run(fabric.host(netns::Fabric::clients), [&]() -> Result<void> {
@@ -87,7 +87,7 @@ void CommandFiles::save(
     if (private_tmp_) {
         const std::filesystem::path tmp = "/proc/self/fd/" + std::to_string(private_tmp_.get());
         for (const std::string& name : list_directory(tmp / ".").value_or({})) {
-            if (!earlier_.contains(name) && !belongs_to_a_server(tmp / name))
+            if (!earlier_.contains(name) && !sandbox::belongs_to_a_server(tmp / name))
                 copier.copy(tmp / name, name);
         }
     }

@@ -6,8 +6,8 @@
 
 #include <set>
 
-#include <promtact/sandbox/machine.hpp>
 #include <promtact/chaos/run.hpp>
+#include <promtact/sandbox/machine.hpp>
 #include <promtact/sandbox/overlay.hpp>
 
 namespace promtact::chaos {
@@ -16,7 +16,7 @@ namespace promtact::chaos {
 class CommandFiles {
   public:
     /// Notes what the clients' machine has before the command starts.
-    Result<void> open(const Machine& clients, const netns::Fabric& fabric);
+    Result<void> open(const sandbox::Machine& clients, const netns::Fabric& fabric);
     /// Copies what is new to the output directory, and warns of what it could not copy.
     /// `overlay` may be null. Requires: no program of the run is left
     void save(sandbox::Overlay* overlay, const RunOptions& options, Report& report) const;

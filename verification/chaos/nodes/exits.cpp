@@ -315,8 +315,9 @@ std::string describe_end(int code) {
          {SIGPIPE, "SIGPIPE"},
          {SIGTERM, "SIGTERM"}}};
     for (const auto& [number, name] : names)
-        if (code == 128 + number) return describe_exit(code) + " (" + std::string(name) + ")";
-    return describe_exit(code);
+        if (code == 128 + number)
+            return sandbox::describe_exit(code) + " (" + std::string(name) + ")";
+    return sandbox::describe_exit(code);
 }
 
 } // namespace promtact::chaos

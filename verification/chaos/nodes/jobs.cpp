@@ -63,8 +63,8 @@ Result<void> StartupJobs::launch(const StartupJob& job, Started& state) {
     options.out = options.err = output.get();
     state.machine->place(options);
     const auto inside = in_container(*state.root, state.account, state.shares, options);
-    Result<Sandbox> started =
-        Sandbox::start(site_.fabric.host(netns::Fabric::clients), options, -1, inside);
+    Result<sandbox::Sandbox> started =
+        sandbox::Sandbox::start(site_.fabric.host(netns::Fabric::clients), options, -1, inside);
     if (!started) {
         const Error& error = started.error();
         return Error{error.code, error.sys_errno, "job " + job.name + ": run " + options.argv[0]};
@@ -85,7 +85,7 @@ Result<bool> StartupJobs::poll(const StartupJob& job) {
     if (job.settings.container->retry_start) return false;
     site_.log_pipes.flush();
     const std::string cause = point_to_cause(site_.log("job-" + job.name));
-    return Error{Errc::system, 0, "job " + job.name + " " + describe_exit(*code) + cause};
+    return Error{Errc::system, 0, "job " + job.name + " " + sandbox::describe_exit(*code) + cause};
 }
 
 Result<void> StartupJobs::finish(const StartupJob& job) {

@@ -22,10 +22,10 @@ class StartupJobs {
     struct Started {
         std::optional<sandbox::Root> root{};
         std::optional<sandbox::Account> account{};
-        std::optional<Machine> machine{};
+        std::optional<sandbox::Machine> machine{};
         ContainerMounts mounts{};
         std::vector<sandbox::Share> shares{};
-        std::optional<Sandbox> process{};
+        std::optional<sandbox::Sandbox> process{};
         std::chrono::steady_clock::time_point next_start{};
     };
 

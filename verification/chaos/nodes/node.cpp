@@ -94,7 +94,7 @@ Result<void> Node::start_missing() {
         outside_.before_start();
         site_.log_pipes.flush();
         service.log_from = log_size(site_.log("node-" + service.label));
-        PROMTACT_TRY_ASSIGN(Sandbox started, launch(service, service.settings.command));
+        PROMTACT_TRY_ASSIGN(sandbox::Sandbox started, launch(service, service.settings.command));
         service.process.emplace(std::move(started));
         service.enter(Stage::starting);
         service.probe.port = {};

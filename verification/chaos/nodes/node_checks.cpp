@@ -233,8 +233,8 @@ Result<void> check_root_support(const Plan& plan, const netns::Fabric& fabric) {
     for (const std::filesystem::path& source : needs::of(plan).roots) {
         PROMTACT_TRY_ASSIGN(const sandbox::Root root, sandbox::Root::open(source));
         PROMTACT_TRY_ASSIGN(
-            const Machine machine,
-            Machine::for_clients(fabric, {.used = {"/tmp", root.directory}}));
+            const sandbox::Machine machine,
+            sandbox::Machine::for_clients(fabric, {.used = {"/tmp", root.directory}}));
         PROMTACT_TRY(root.mount(machine, fabric.host(netns::Fabric::clients), {}));
     }
     return {};
@@ -254,8 +254,8 @@ Result<sandbox::OverlayOptions> overlay_for(const Plan& plan, const RunOptions& 
     return view;
 }
 
-Result<HostFiles> host_files(const Plan& plan, const RunOptions& options) {
-    HostFiles files{.used = {plan.directory, options.out}};
+Result<sandbox::HostFiles> host_files(const Plan& plan, const RunOptions& options) {
+    sandbox::HostFiles files{.used = {plan.directory, options.out}};
     const auto add = [&files](const std::string& program, const std::vector<std::string>& words) {
         if (const auto found = process::find_program(program)) files.used.push_back(*found);
         files.words.insert(files.words.end(), words.begin(), words.end());

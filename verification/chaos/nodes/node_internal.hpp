@@ -13,14 +13,14 @@
 #include <promtact/sandbox/volumes.hpp>
 
 #include "container_internal.hpp"
-#include "disks/container_layer_internal.hpp"
 #include "deployment/cpu_limits_internal.hpp"
 #include "deployment/names_internal.hpp"
+#include "disks/container_layer_internal.hpp"
+#include "disks/node_disk_internal.hpp"
+#include "disks/outside_files_internal.hpp"
 #include "exits_internal.hpp"
 #include "hosted/session_internal.hpp"
 #include "log_pipes_internal.hpp"
-#include "disks/node_disk_internal.hpp"
-#include "disks/outside_files_internal.hpp"
 #include "readiness_internal.hpp"
 #include "tracing/wall_clock_internal.hpp"
 #include "worker_watch_internal.hpp"
@@ -40,7 +40,8 @@ Result<sandbox::Volumes> volumes_of(const Cluster& cluster, std::uint32_t id);
 /// The client programs that open a node's {data} themselves. They lose power with the node.
 struct DiskUsers {
     std::mutex mutex; // guards the map, and is held throughout a power cut
-    std::map<Sandbox*, std::atomic<bool>*> running{}; // with the flag that says "killed by a cut"
+    std::map<sandbox::Sandbox*, std::atomic<bool>*>
+        running{}; // with the flag that says "killed by a cut"
 };
 
 /// What the nodes of a run share.
@@ -48,12 +49,13 @@ struct Site {
     const Plan& plan;
     const RunOptions& options;
     const netns::Fabric& fabric;
-    std::optional<Machine> clients{};
-    std::optional<Machine> nodes_base{}; // set if the nodes do not share the clients' files
-    std::set<std::uint32_t> members{};   // started, and not retired
-    std::set<std::uint32_t> awaited{};   // at startup: the servers that are not yet ready
-    bool started = false;                // every process has been ready, and `setup` has run
-    bool ending = false;                 // the nodes are about to be killed for good
+    std::optional<sandbox::Machine> clients{};
+    std::optional<sandbox::Machine>
+        nodes_base{};                  // set if the nodes do not share the clients' files
+    std::set<std::uint32_t> members{}; // started, and not retired
+    std::set<std::uint32_t> awaited{}; // at startup: the servers that are not yet ready
+    bool started = false;              // every process has been ready, and `setup` has run
+    bool ending = false;               // the nodes are about to be killed for good
     std::vector<std::string> allowed_exits{};
     std::multiset<std::uint32_t> behind_jobs{}; // a node, once for each job that it waits for
     CallTraps traps{plan, options.observe&& options.observe_syncs};
@@ -71,13 +73,13 @@ struct Site {
 /// Commands that run once, one after the other.
 struct Steps {
     std::size_t done = 0;
-    std::optional<Sandbox> current{};
+    std::optional<sandbox::Sandbox> current{};
 
     /// Returns whether all have succeeded. `what` names the commands in an error.
     Result<bool> advance(
         const std::vector<Command>& commands, const std::string& what,
         const std::filesystem::path& log_file,
-        const std::function<Result<Sandbox>(const Command&)>& start);
+        const std::function<Result<sandbox::Sandbox>(const Command&)>& start);
 };
 
 /// Used by the run's thread. Crashes and pauses nest: a process runs again when the last one ends.
@@ -200,7 +202,7 @@ class Node {
         std::string label{}; // in the names of its logs: "2" or "2-sentinel"
         Sidecar settings{};
         std::optional<sandbox::Account> account{};
-        std::optional<Sandbox> process{};
+        std::optional<sandbox::Sandbox> process{};
         ReadyProbe probe{};
         std::chrono::steady_clock::time_point next_probe{};
         std::chrono::steady_clock::time_point next_start{};
@@ -235,9 +237,10 @@ class Node {
     /// For Sandbox::start(): gives a program the node's view of {data} and {config}.
     [[nodiscard]] std::function<int()> show_directories() const;
     /// Runs `words` on the node, with the account and the environment of `service`.
-    Result<Sandbox>
+    Result<sandbox::Sandbox>
     launch(const Service& service, const Command& words, const std::string& log_name = {});
-    Result<Sandbox> start_sandbox(process::Options options, const std::function<int()>& inside);
+    Result<sandbox::Sandbox>
+    start_sandbox(process::Options options, const std::function<int()>& inside);
     /// Gives the node a new machine. A root with a layer on the disk is left to mount_layer().
     Result<void> boot();
     void place(process::Options& options) const;
@@ -293,7 +296,7 @@ class Node {
     State state_;
     std::unique_ptr<NodeDisk> disk_{};
     DiskUsers users_{};
-    std::optional<Machine> machine_{};
+    std::optional<sandbox::Machine> machine_{};
     std::optional<WallClock> clock_{}; // before the processes, which it must outlive
     Tracers tracers_{};                // likewise; of a node without a clock
     NodePlaces places_{};
@@ -307,11 +310,11 @@ class Node {
     sandbox::Volumes volumes_{};
     std::optional<ContainerMounts> mounts_{};
     OutsideFiles outside_{id_, site_.options.out};
-    bool on_trial_ = false;            // an exit while `starting` may be an error in the scenario
-    bool removed_ = false;             // an action allowed it to exit before its stop
-    std::string failure_{};            // of a start
-    std::string exit_{};               // how its server ended while it was ordered down
-    std::optional<Sandbox> command_{}; // of an action
+    bool on_trial_ = false; // an exit while `starting` may be an error in the scenario
+    bool removed_ = false;  // an action allowed it to exit before its stop
+    std::string failure_{}; // of a start
+    std::string exit_{};    // how its server ended while it was ordered down
+    std::optional<sandbox::Sandbox> command_{}; // of an action
     bool command_needs_node_ = false;
 };
 

@@ -98,7 +98,7 @@ std::optional<std::string> Node::stop_outcome() {
 
 bool Node::take_ordered_exit(Service& service) {
     const int code = *service.process->exit_code();
-    const std::string exit = describe_exit(code);
+    const std::string exit = sandbox::describe_exit(code);
     const bool disk_fault = service.impaired || (disk_ && disk_->damaged());
     if (state_ == State::may_exit || state_ == State::exited) {
         enter(State::exited);
@@ -261,10 +261,10 @@ Node::poll_command(const OperatorAction& action, const std::string& log_name) {
     if (runs_built_in(plan_.cluster, action)) options.program = site_.options.server;
     if (disk_ && command_needs_node_) disk_->watch(options);
     PROMTACT_TRY_ASSIGN(
-        Sandbox started,
-        action.on_node
-            ? launch(services_[0], action.command, log_name)
-            : Sandbox::start(site_.fabric.host(netns::Fabric::clients), std::move(options)));
+        sandbox::Sandbox started,
+        action.on_node ? launch(services_[0], action.command, log_name)
+                       : sandbox::Sandbox::start(
+                             site_.fabric.host(netns::Fabric::clients), std::move(options)));
     command_.emplace(std::move(started));
     return std::optional<int>();
 }

@@ -109,16 +109,18 @@ std::function<int()> Node::show_directories() const {
     };
 }
 
-Result<Sandbox> Node::start_sandbox(process::Options options, const std::function<int()>& inside) {
+Result<sandbox::Sandbox>
+Node::start_sandbox(process::Options options, const std::function<int()>& inside) {
     const netns::Namespace& where = site_.fabric.host(id_);
     const CpuLimits::Lifted unthrottled(site_.cpu, id_);
     CallTraps* traps = site_.traps.stops(id_) == CallTraps::Stops::none ? nullptr : &site_.traps;
-    if (!clock_ && traps == nullptr) return Sandbox::start(where, std::move(options), -1, inside);
+    if (!clock_ && traps == nullptr)
+        return sandbox::Sandbox::start(where, std::move(options), -1, inside);
     Tracers& tracers = clock_ ? *clock_ : tracers_;
     return tracers.start(where, std::move(options), inside, traps, places_);
 }
 
-Result<Sandbox>
+Result<sandbox::Sandbox>
 Node::launch(const Service& service, const Command& words, const std::string& log_name) {
     PROMTACT_TRY(mount_layer());
     const NamedTexts& environment = service.settings.environment;
@@ -179,7 +181,7 @@ Node::launch(const Service& service, const Command& words, const std::string& lo
         if (error == 0 && service.account) error = service.account->become();
         return error == 0 && rooted ? rooted->exec() : error;
     };
-    Result<Sandbox> started = start_sandbox(std::move(options), inside);
+    Result<sandbox::Sandbox> started = start_sandbox(std::move(options), inside);
     if (started) return started;
     Error error = rooted ? rooted->explain(started.error()) : started.error();
     error.context = service.title + ": " + error.context;
@@ -198,7 +200,7 @@ std::vector<sandbox::Share> Node::shares() const {
 
 Result<void> Node::boot() {
     PROMTACT_TRY(unmount_layer());
-    const Machine& base = site_.nodes_base ? *site_.nodes_base : *site_.clients;
+    const sandbox::Machine& base = site_.nodes_base ? *site_.nodes_base : *site_.clients;
     PROMTACT_TRY_ASSIGN(machine_, base.for_node(site_.fabric, id_));
     if (site_.names) PROMTACT_TRY(site_.names->configure(*machine_, id_));
     return layer_ && root_ ? Result<void>{} : mount_files();
@@ -207,7 +209,7 @@ Result<void> Node::boot() {
 void Node::place(process::Options& options) const {
     machine_->place(options);
     std::ranges::replace(
-        options.environment, "HOSTNAME=" + host_name(id_),
+        options.environment, "HOSTNAME=" + sandbox::host_name(id_),
         "HOSTNAME=" + host_names_of(plan_.cluster, id_)[0]);
 }
 
@@ -303,21 +305,21 @@ Result<void> Node::write_files(const NamedTexts& files, bool in_data) {
 Result<bool> Steps::advance(
     const std::vector<Command>& commands, const std::string& what,
     const std::filesystem::path& log_file,
-    const std::function<Result<Sandbox>(const Command&)>& start) {
+    const std::function<Result<sandbox::Sandbox>(const Command&)>& start) {
     if (current) {
         const std::optional<int> code = current->exit_code();
         if (!code) return false;
         if (*code != 0) {
             return Error{
                 Errc::system, 0,
-                what + ": " + commands[done][0] + " " + describe_exit(*code) +
+                what + ": " + commands[done][0] + " " + sandbox::describe_exit(*code) +
                     point_to_cause(log_file)};
         }
         current.reset();
         ++done;
     }
     if (done == commands.size()) return true;
-    PROMTACT_TRY_ASSIGN(Sandbox started, start(commands[done]));
+    PROMTACT_TRY_ASSIGN(sandbox::Sandbox started, start(commands[done]));
     current.emplace(std::move(started));
     return false;
 }

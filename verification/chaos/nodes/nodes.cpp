@@ -52,11 +52,11 @@ void Nodes::describe_run_to(process::Options& program) const {
     program.environment.push_back("CHAOS_OUT=" + site_.options.out.string());
 }
 
-Result<Sandbox> Nodes::start_check(
+Result<sandbox::Sandbox> Nodes::start_check(
     const Command& words, const std::string& log_name, const Placeholders& files) const {
     process::Options program = nodes_[0].client_program(words, log_name, files);
     describe_run_to(program);
-    return Sandbox::start(site_.fabric.host(Fabric::clients), std::move(program));
+    return sandbox::Sandbox::start(site_.fabric.host(Fabric::clients), std::move(program));
 }
 
 std::vector<Violation> Nodes::reported_violations() {
@@ -64,9 +64,9 @@ std::vector<Violation> Nodes::reported_violations() {
     return reported_;
 }
 
-Result<Sandbox> Nodes::start_command() {
+Result<sandbox::Sandbox> Nodes::start_command() {
     PROMTACT_TRY(command_files_.open(*site_.clients, site_.fabric));
-    process::Options program = foreground(site_.options.command);
+    process::Options program = sandbox::foreground(site_.options.command);
     if (site_.options.unattended)
         program = {.argv = site_.options.command, .log = site_.log("command")};
     describe_run_to(program);
@@ -79,9 +79,9 @@ Result<Sandbox> Nodes::start_command() {
 // A server may be started with its everyday configuration, so nothing that it writes reaches the
 // host. The test of a single run is the user's own work, and its reports and edits must stay.
 Result<void> Nodes::create_machines() {
-    PROMTACT_TRY_ASSIGN(const HostFiles files, host_files(site_.plan, site_.options));
-    const auto create = [&](std::optional<Machine>& machine) -> Result<void> {
-        PROMTACT_TRY_ASSIGN(machine, Machine::for_clients(site_.fabric, files));
+    PROMTACT_TRY_ASSIGN(const sandbox::HostFiles files, host_files(site_.plan, site_.options));
+    const auto create = [&](std::optional<sandbox::Machine>& machine) -> Result<void> {
+        PROMTACT_TRY_ASSIGN(machine, sandbox::Machine::for_clients(site_.fabric, files));
         return {};
     };
     PROMTACT_TRY_ASSIGN(const auto view, overlay_for(site_.plan, site_.options));
@@ -138,7 +138,7 @@ Result<void> Nodes::open_deployment() {
 
 Result<void> Nodes::prepare() {
     PROMTACT_TRY(create_machines());
-    for (const std::optional<Machine>* base : {&site_.clients, &site_.nodes_base})
+    for (const std::optional<sandbox::Machine>* base : {&site_.clients, &site_.nodes_base})
         if (site_.names && *base) PROMTACT_TRY(site_.names->configure(**base, Fabric::clients));
     if (site_.plan.cluster.named_client)
         PROMTACT_TRY(write_client_files(site_.options.out / "config" / "clients"));
@@ -215,7 +215,7 @@ Result<std::string> Nodes::waiting_for() {
 Result<std::string> Nodes::run_setup() {
     const Cluster& cluster = site_.plan.cluster;
     const auto start = [&](const Command& words) {
-        return Sandbox::start(
+        return sandbox::Sandbox::start(
             site_.fabric.host(Fabric::clients), nodes_[0].client_program(words, "setup"));
     };
     PROMTACT_TRY_ASSIGN(

@@ -21,7 +21,7 @@ Result<void> check_programs(const Plan& plan, const RunOptions& options);
 /// Errors: denied or unsupported if this host cannot mount the plan's roots
 Result<void> check_root_support(const Plan& plan, const netns::Fabric& fabric);
 /// What the programs of the run need from the host.
-Result<HostFiles> host_files(const Plan& plan, const RunOptions& options);
+Result<sandbox::HostFiles> host_files(const Plan& plan, const RunOptions& options);
 
 /// The nodes' view of the host's files, in which only the output directory is the host's own.
 Result<sandbox::OverlayOptions> overlay_for(const Plan& plan, const RunOptions& options);
@@ -85,9 +85,9 @@ class Nodes {
     /// The client that asks the node whether it leads.
     std::unique_ptr<workload::Client> status_client(std::uint32_t id);
     /// Starts the command that replaces the workload.
-    Result<Sandbox> start_command();
+    Result<sandbox::Sandbox> start_command();
     /// Starts a command on the clients' host, with the placeholders of node 1 and `files`.
-    Result<Sandbox>
+    Result<sandbox::Sandbox>
     start_check(const Command& words, const std::string& log_name, const Placeholders& files) const;
     /// The first violation of each property that clients have reported so far.
     std::vector<Violation> reported_violations();

@@ -59,8 +59,8 @@ class ProgramClient final : public workload::Client {
         {
             const std::lock_guard lock(users_.mutex);
             PROMTACT_TRY_ASSIGN(
-                Sandbox fresh,
-                Sandbox::start(
+                sandbox::Sandbox fresh,
+                sandbox::Sandbox::start(
                     fabric_.host(netns::Fabric::clients), program_, requests_.read.get()));
             lost_power_ = false;
             users_.running[&sandbox_.emplace(std::move(fresh))] = &lost_power_;
@@ -189,7 +189,7 @@ class ProgramClient final : public workload::Client {
             if (got <= 0 && lost_power_) return std::string();
             if (got <= 0) {
                 const auto code = sandbox_->exit_code(std::chrono::seconds(5));
-                return broken(code ? describe_exit(*code) : "closed its standard output");
+                return broken(code ? sandbox::describe_exit(*code) : "closed its standard output");
             }
             unread_.append(chunk.data(), static_cast<std::size_t>(got));
         }
@@ -204,7 +204,7 @@ class ProgramClient final : public workload::Client {
     std::atomic<bool> lost_power_ = false;
     Pipe requests_{};
     Pipe replies_{};
-    std::optional<Sandbox> sandbox_{};
+    std::optional<sandbox::Sandbox> sandbox_{};
     std::optional<CpuDelay> starting_{};
     std::string unread_{};
     std::uint64_t last_id_ = 0;

@@ -67,13 +67,14 @@ Result<bool> ReadyCommand::poll(
         attempts_.front().process.send_kill();
         abandoned_.splice(abandoned_.end(), attempts_, attempts_.begin());
     }
-    PROMTACT_TRY_ASSIGN(Sandbox started, Sandbox::start(where, program, -1, inside));
+    PROMTACT_TRY_ASSIGN(
+        sandbox::Sandbox started, sandbox::Sandbox::start(where, program, -1, inside));
     attempts_.push_back({std::move(started), now});
     return false;
 }
 
 std::string ReadyCommand::outcome() const {
-    return last_exit_ ? describe_exit(*last_exit_) : "has not finished";
+    return last_exit_ ? sandbox::describe_exit(*last_exit_) : "has not finished";
 }
 
 } // namespace promtact::chaos

@@ -7,8 +7,8 @@
 #include <chrono>
 #include <list>
 
-#include <promtact/sandbox/sandbox.hpp>
 #include <promtact/netns/fabric.hpp>
+#include <promtact/sandbox/sandbox.hpp>
 
 namespace promtact::chaos {
 
@@ -42,7 +42,7 @@ class ReadyCommand {
 
   private:
     struct Attempt {
-        Sandbox process;
+        sandbox::Sandbox process;
         std::chrono::steady_clock::time_point began;
     };
     std::list<Attempt> attempts_{}; // oldest first

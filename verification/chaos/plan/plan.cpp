@@ -6,9 +6,9 @@
 #include <promtact/base/durations.hpp>
 #include <promtact/base/numbers.hpp>
 #include <promtact/base/os/read_file.hpp>
+#include <promtact/block/volume.hpp>
 #include <promtact/chaos/network.hpp>
 #include <promtact/chaos/plan.hpp>
-#include <promtact/block/volume.hpp>
 #include <promtact/scenario/kernel.hpp>
 #include <promtact/scenario/read_scenario.hpp>
 
@@ -144,7 +144,7 @@ class PlanReader {
         if (key == "fs" && fields.any("fileSystem") != nullptr)
             fields.complain("fileSystem", R"(is another name for "fs"; give only one)");
         disk.file_system = fields.optional_string(key).value_or(disk.file_system);
-        if (!powercut::file_system_named(disk.file_system) && disk.file_system != "posix")
+        if (!block::file_system_named(disk.file_system) && disk.file_system != "posix")
             fields.complain(key, "must be ext4, ext4-nojournal, xfs, btrfs or posix");
         if (const auto text = fields.optional_string("size")) {
             disk.size = parse_size(*text).value_or(Bytes{});

@@ -50,7 +50,7 @@ void check_registers(const lin::CheckOptions& limits, Report& report) {
 std::vector<std::string> last_lines(const std::filesystem::path& log) {
     constexpr std::ptrdiff_t lines_max = 30;
     std::vector<std::string> lines;
-    std::istringstream tail(log_tail(log));
+    std::istringstream tail(sandbox::log_tail(log));
     for (std::string line; std::getline(tail, line);)
         lines.push_back(std::move(line));
     lines.erase(lines.begin(), lines.end() - std::min(lines_max, std::ssize(lines)));
@@ -98,7 +98,7 @@ void conclude_command(const RunOptions& options, Report& report) {
     if (report.command_exit.value_or(0) != 0 && !interrupted) {
         report.add(
             Verdict::fail,
-            options.command[0] + " " + describe_exit(*report.command_exit) +
+            options.command[0] + " " + sandbox::describe_exit(*report.command_exit) +
                 (options.unattended ? point_to_log(options.out / "logs/command.log") : ""));
     }
     if (const std::uint64_t lost = report.network.unaccounted; lost > 0) {
@@ -119,7 +119,7 @@ void require_faults(
 }
 
 bool poll_command(
-    const Plan& plan, const RunOptions& options, Sandbox& command, std::uint64_t now_ns,
+    const Plan& plan, const RunOptions& options, sandbox::Sandbox& command, std::uint64_t now_ns,
     Report& report) {
     report.command_exit = command.exit_code();
     if (report.command_exit == 128 + SIGINT && command.has_terminal()) {

@@ -17,7 +17,7 @@ void conclude_run(
 /// Notes the command's exit code, if it has one. Returns false after it has added the reason why
 /// the run ends: the command is stuck, or was interrupted at the terminal.
 bool poll_command(
-    const Plan& plan, const RunOptions& options, Sandbox& command, std::uint64_t now_ns,
+    const Plan& plan, const RunOptions& options, sandbox::Sandbox& command, std::uint64_t now_ns,
     Report& report);
 /// The part of conclude_run() that checks the command's exit code and the injector.
 void conclude_command(const RunOptions& options, Report& report);

@@ -38,7 +38,7 @@ class LiveRun {
         for (Node& node : nodes_)
             if (plan_.cluster.disk) PROMTACT_TRY(node.create_disk());
         if (start()) {
-            std::optional<Sandbox> command;
+            std::optional<sandbox::Sandbox> command;
             const bool survived = inject(command);
             requests_.stop();
             contact_.pause_probes(false);
@@ -90,7 +90,7 @@ class LiveRun {
         return false;
     }
 
-    bool inject(std::optional<Sandbox>& command) {
+    bool inject(std::optional<sandbox::Sandbox>& command) {
         options_.progress("the cluster is ready");
         for (Node& node : nodes_)
             node.outside().begin_load();
@@ -134,7 +134,7 @@ class LiveRun {
         return false;
     }
 
-    void tear_down(Sandbox& command) {
+    void tear_down(sandbox::Sandbox& command) {
         if (options_.command_signal() == SIGKILL) return;
         monitor_.succeeded(nodes_.start_missing());
         live::ClusterControl control(context_, network_);
@@ -153,7 +153,7 @@ class LiveRun {
             netns::Fabric::clients);
     }
 
-    bool start_command(std::optional<Sandbox>& command) {
+    bool start_command(std::optional<sandbox::Sandbox>& command) {
         if (!monitor_.succeeded(watch_requests())) return false;
         auto sandbox = nodes_.start_command();
         if (!monitor_.succeeded(sandbox)) return false;
@@ -163,7 +163,7 @@ class LiveRun {
     }
 
     // Also returns false if the command exits before the awaited request.
-    bool await_contact(std::optional<Sandbox>& command) {
+    bool await_contact(std::optional<sandbox::Sandbox>& command) {
         clock_.enter(&PhaseTimes::workload_ns);
         const std::uint64_t began_ns = driver_.now_ns();
         contact_.begin();
@@ -195,7 +195,7 @@ class LiveRun {
             report_.contacts_ns.push_back(now_ns);
     }
 
-    bool poll_command(Sandbox& command, std::uint64_t now) {
+    bool poll_command(sandbox::Sandbox& command, std::uint64_t now) {
         requests_.serve_marks();
         return chaos::poll_command(plan_, options_, command, now, report_);
     }

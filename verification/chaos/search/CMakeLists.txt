@@ -1,14 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright the Promtact authors
-promtact_library(chaos_search UNIT verification/chaos/search
-  SOURCES draw.cpp episodes.cpp guide.cpp junit.cpp reduce.cpp schedule.cpp search.cpp shrink.cpp
-          kinds.cpp outcomes.cpp saved_scenario.cpp summary.cpp trials.cpp
-          headroom.cpp item.cpp moments.cpp pace.cpp program_scenario.cpp positions.cpp
-          baseline.cpp checklist.cpp points.cpp
+promtact_library(search UNIT verification/chaos/search
+  SOURCES baseline.cpp checklist.cpp draw.cpp episodes.cpp guide.cpp headroom.cpp item.cpp junit.cpp kinds.cpp
+    moments.cpp outcomes.cpp pace.cpp points.cpp positions.cpp program_scenario.cpp reduce.cpp saved_scenario.cpp
+    schedule.cpp search.cpp shrink.cpp summary.cpp trials.cpp
   DEPENDS promtact::base promtact::chaos
   PRIVATE promtact::cli promtact::engine promtact::lin promtact::scenario promtact::sim_main fmt::fmt)
 promtact_test(chaos_search FILES draw_test.cpp guide_test.cpp search_test.cpp shrink_test.cpp
-  DEPENDS promtact::chaos_search promtact::scenario)
+  DEPENDS promtact::search promtact::scenario)
 promtact_script_test(ChaosSearch.Command KERNEL LABELS kernel chaos
   SAMPLE Command.test_a_search_finds_shrinks_and_saves_the_bug
          Command.test_a_correct_store_passes_and_the_summary_says_what_fired

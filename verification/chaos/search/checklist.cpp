@@ -18,7 +18,7 @@ constexpr std::uint64_t recovery_max_ns = 5000 * ms;
 struct Target {
     std::string name{};
     std::vector<NodeId> nodes{};
-    std::size_t seat = 0;
+    std::size_t position = 0;
 };
 
 class Builder {
@@ -47,11 +47,11 @@ class Builder {
   private:
     [[nodiscard]] std::vector<Target> leaders() const {
         std::vector<Target> targets;
-        for (std::size_t at = 0; at < seats_.size(); ++at) {
-            const Seat& seat = seats_[at];
-            if (!seat.led || seat.rank != Rank::leader) continue;
+        for (std::size_t at = 0; at < positions_.size(); ++at) {
+            const Position& position = positions_[at];
+            if (!position.led || position.rank != Rank::leader) continue;
             targets.push_back(
-                {seat.role.empty() ? "the leader" : "the leader of " + seat.role,
+                {position.role.empty() ? "the leader" : "the leader of " + position.role,
                  {scenario::role_leader},
                  at});
         }
@@ -68,10 +68,10 @@ class Builder {
         if (kind == kinds_.end()) return {};
         Item item = kind->sample;
         item.fault.a = target.nodes;
-        item.role = seats_[target.seat].role;
+        item.role = positions_[target.position].role;
         item.timing.length_ns = whole_ms(length_ns);
         item.choice = FaultChoice{
-            static_cast<std::size_t>(kind - kinds_.begin()), target.seat,
+            static_cast<std::size_t>(kind - kinds_.begin()), target.position,
             length_ns < fault_ns_ ? 0 : first_long_level + 1};
         return {item};
     }
@@ -84,7 +84,7 @@ class Builder {
              {std::pair{"kill ", "crash"}, {"isolate ", "isolate"}, {"pause ", "pause"}}) {
             if (!limited || !add(verb + target.name, item_of(kind, target, long_ns))) {
                 add(verb + target.name, item_of(kind, target, fault_ns_));
-            } else if (target.seat == 0) {
+            } else if (target.position == 0) {
                 entries_.back().forced = target.nodes[0];
             }
         }
@@ -142,7 +142,7 @@ class Builder {
     const ScenarioFile& file_;
     const std::vector<Kind>& kinds_;
     const Plan& plan_ = file_.plan();
-    const std::vector<Seat> seats_ = seats_of(plan_);
+    const std::vector<Position> positions_ = positions_of(plan_);
     const std::uint64_t tick_ns_ = plan_.scenario.tick_ns;
     const std::uint64_t begin_ = plan_.scenario.workload.value_or(Workload{}).start.value();
     const std::uint64_t load_ns_ = (file_.load_steps() - begin_) * tick_ns_;

@@ -47,23 +47,24 @@ struct ParameterDraw {
     void operator()(CpuFault& cpu) const { cpu.share = percent(1, 8); }
     void operator()(PortFault& port) const {
         port = {
-            dice.one_of(context.seen.ports.at(context.seats[choice.seat].group)), choice.variant};
+            dice.one_of(context.seen.ports.at(context.positions[choice.position].group)),
+            choice.variant};
     }
 };
 
 // The other nodes still reach both sides, or the leader keeps a follower in its minority.
-void split_partly(const DrawContext& context, const Seat& seat, Fault& fault) {
-    const Seat& other = context.dice.one_of(context.seats);
-    if (other.role != seat.role) {
+void split_partly(const DrawContext& context, const Position& position, Fault& fault) {
+    const Position& other = context.dice.one_of(context.positions);
+    if (other.role != position.role) {
         fault.b = other.nodes;
     } else if (fault.a[0] == scenario::role_follower) {
         fault.b = {scenario::role_leader};
-    } else if (fault.a[0] == scenario::role_leader && seat.nodes.size() > 1) {
-        const bool pair = seat.nodes.size() > 4 && context.dice.one_in(2);
+    } else if (fault.a[0] == scenario::role_leader && position.nodes.size() > 1) {
+        const bool pair = position.nodes.size() > 4 && context.dice.one_in(2);
         if (!pair) fault.b.clear();
         (pair ? fault.a : fault.b).push_back(scenario::role_follower);
-    } else if (const NodeId node = context.dice.one_of(seat.nodes);
-               !seat.led && node != fault.a[0]) {
+    } else if (const NodeId node = context.dice.one_of(position.nodes);
+               !position.led && node != fault.a[0]) {
         fault.b = {node};
     }
 }
@@ -77,11 +78,11 @@ std::uint64_t whole_ms(std::uint64_t ns) {
 Item draw_item(const DrawContext& context, const FaultChoice& choice, std::vector<NodeId> nodes) {
     const Cluster& cluster = context.file.plan().cluster;
     const Kind& kind = context.kinds.at(choice.kind);
-    const Seat& seat = context.seats.at(choice.seat);
+    const Position& position = context.positions.at(choice.position);
     Item item = kind.sample;
     Fault& fault = item.fault;
     item.choice = choice;
-    item.role = seat.role;
+    item.role = position.role;
     if (kind.effect == Effect::quiet) return item;
     fault.a = std::move(nodes);
     std::visit(ParameterDraw{context, choice}, fault.params);
@@ -93,12 +94,13 @@ Item draw_item(const DrawContext& context, const FaultChoice& choice, std::vecto
             return std::ranges::count(procedure.nodes, node.value()) > 0;
         };
         if (!possible(fault.a[0]) &&
-            !(procedure.any_target && std::ranges::all_of(seat.nodes, possible)))
+            !(procedure.any_target && std::ranges::all_of(position.nodes, possible)))
             fault.a = {NodeId(context.dice.one_of(procedure.nodes))};
     } else if (kind.effect == Effect::partition && !fault.b.empty()) {
-        if (choice.variant && !scenario::names_source(fault)) split_partly(context, seat, fault);
+        if (choice.variant && !scenario::names_source(fault))
+            split_partly(context, position, fault);
     } else if (kind.effect == Effect::kill || kind.effect == Effect::pause) {
-        const auto sidecars = settings_of(cluster, seat.nodes[0].value()).sidecars;
+        const auto sidecars = settings_of(cluster, position.nodes[0].value()).sidecars;
         if (!sidecars.empty() && context.dice.one_in(2))
             item.process = context.dice.one_in(2) ? "main" : context.dice.one_of(sidecars).first;
     }

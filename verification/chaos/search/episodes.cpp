@@ -17,7 +17,7 @@ class EpisodeLayout {
         const std::size_t known = items_.size();
         std::optional<Placed> prelude;
         if (const auto& one = episode.prelude)
-            prelude = place(one->fault, context_.seats[one->fault.seat].draw(dice_), {}, 0);
+            prelude = place(one->fault, context_.positions[one->fault.position].draw(dice_), {}, 0);
         const Placed first = place_first(episode, prelude);
         for (const FaultChoice& second : episode.seconds)
             place_second(second, first);
@@ -93,7 +93,8 @@ class EpisodeLayout {
         if (on && on->only_thread) item.process.clear();
         Placed placed{push(item, on), begin_ns, length_ns, source_};
         if (item.is_inbound())
-            placed.nodes = nodes == source_ ? context_.seats[choice.seat].draw(dice_) : nodes;
+            placed.nodes =
+                nodes == source_ ? context_.positions[choice.position].draw(dice_) : nodes;
         // A server reads most files only when it starts.
         if (item.disk == DiskAction::bitrot) {
             push(
@@ -114,27 +115,27 @@ class EpisodeLayout {
     }
 
     Placed place_first(const Episode& episode, const std::optional<Placed>& prelude) {
-        const Seat& seat = context_.seats[episode.first.seat];
-        const std::vector<NodeId> nodes = seat.draw(dice_);
+        const Position& position = context_.positions[episode.first.position];
+        const std::vector<NodeId> nodes = position.draw(dice_);
         if (!episode.moment->on) return place(episode.first, nodes, {}, 0);
         Trigger on = *episode.moment->on;
         std::uint64_t begin_ns = std::min(episode.period_ns, pace_.run_ns);
-        bool at_source = seat.rank != Rank::all;
+        bool at_source = position.rank != Rank::all;
         if (prelude) {
             begin_ns = episode.prelude->ended ? prelude->length_ns + pace_.recovery_ns / 2
                                               : pace_.reaction_ns;
         }
         if (is_named_event(on.kind)) {
             on = event_of(on.kind, *prelude);
-            at_source = on.kind == EventKind::end && seat.rank != Rank::leader;
+            at_source = on.kind == EventKind::end && position.rank != Rank::leader;
         } else if (
-            !prelude || (seat.rank == Rank::leader && !episode.moment->name.empty() &&
+            !prelude || (position.rank == Rank::leader && !episode.moment->name.empty() &&
                          !episode.moment->at_startup)) {
             on.nodes = nodes;
-        } else if (context_.seats.back().group > 0) {
-            on.nodes = seat.nodes; // a node that starts or stands for election has no rank yet
+        } else if (context_.positions.back().group > 0) {
+            on.nodes = position.nodes; // a node that starts or stands for election has no rank yet
         }
-        if (on.kind == EventKind::leader) at_source = seat.rank == Rank::leader;
+        if (on.kind == EventKind::leader) at_source = position.rank == Rank::leader;
         if (on.kind == EventKind::begin) {
             on.delay_ns = prelude->length_ns;
         } else if (is_file_event(on.kind) && !on.match.empty()) {
@@ -164,7 +165,8 @@ class EpisodeLayout {
         if (!choice.during && starts) on.delay_ns += whole_ms(dice_.below(pace_.recovery_ns + 1));
         on.peers = choice.relation == Relation::peers && first.nodes == source_;
         std::vector<NodeId> nodes = choice.relation == Relation::same ? first.nodes : source_;
-        if (choice.relation == Relation::seat) nodes = context_.seats[choice.seat].draw(dice_);
+        if (choice.relation == Relation::position)
+            nodes = context_.positions[choice.position].draw(dice_);
         place(
             choice, nodes, on,
             first.begin_ns + (choice.during ? 0 : first.length_ns) + on.delay_ns);

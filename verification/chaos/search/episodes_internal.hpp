@@ -12,7 +12,7 @@ namespace promtact::chaos {
 struct DrawContext {
     const ScenarioFile& file;
     const std::vector<Kind>& kinds;
-    const std::vector<Seat>& seats;
+    const std::vector<Position>& positions;
     const Observations& seen;
     Pace pace;
     Dice& dice;
@@ -20,7 +20,7 @@ struct DrawContext {
 
 /// Rounds to whole milliseconds, and at least 1.
 std::uint64_t whole_ms(std::uint64_t ns);
-/// The item has no times yet. Requires: for a port, one of the seat's group is known
+/// The item has no times yet. Requires: for a port, one of the position's group is known
 Item draw_item(const DrawContext& context, const FaultChoice& choice, std::vector<NodeId> nodes);
 
 /// Where a fault begins at a file call. `later`, the server has gone on to rely on the call.

@@ -30,7 +30,7 @@ Effect outage_of(const Kind& kind) {
 }
 
 // The main role's leader if that is reported, and every member of which that says nothing.
-std::vector<NodeId> possible_leaders(const Plan& plan, const Seat& main) {
+std::vector<NodeId> possible_leaders(const Plan& plan, const Position& main) {
     const std::vector<std::uint32_t> members = members_of(plan);
     std::vector<NodeId> nodes;
     if (!plan.cluster.outage_max || members.size() < 2) return nodes;
@@ -51,35 +51,37 @@ std::uint64_t failover_length_ns(const Cluster& cluster) {
 }
 
 Guide::Guide(const ScenarioFile& file, const std::vector<Kind>& kinds, const SearchOptions& options)
-    : file_(file), kinds_(kinds), options_(options), seats_(seats_of(file.plan())),
-      seen_(file.plan(), kinds, seats_), meter_(file.load_steps() * file.plan().scenario.tick_ns),
+    : file_(file), kinds_(kinds), options_(options), positions_(positions_of(file.plan())),
+      seen_(file.plan(), kinds, positions_),
+      meter_(file.load_steps() * file.plan().scenario.tick_ns),
       uniform_(is_uniform(file, options.kinds)),
       persists_(file.plan().cluster.disk || file.has_own_data()),
-      unforced_(possible_leaders(file.plan(), seats_[0])) {}
+      unforced_(possible_leaders(file.plan(), positions_[0])) {}
 
 bool Guide::can_hit(const FaultChoice& choice, bool on_event) const {
     const Kind& kind = kinds_[choice.kind];
-    const Seat& seat = seats_[choice.seat];
+    const Position& position = positions_[choice.position];
     if (on_event && kind.sample.is_action() &&
         std::ranges::count(kinds_, Effect::pause, &Kind::effect) == 0)
         return false;
     if (const auto& detail = kind.sample.detail;
         detail && std::holds_alternative<PortFault>(*detail)) {
-        if (!seen_.ports.contains(seat.group) || seen_.ports.at(seat.group).empty()) return false;
+        if (!seen_.ports.contains(position.group) || seen_.ports.at(position.group).empty())
+            return false;
     }
-    if (choice.relation != Relation::peers && seat.rank != Rank::all) return true;
-    return seat.nodes.size() > 1 && kind.takes_node_out() && !kind.hits_one_node() &&
+    if (choice.relation != Relation::peers && position.rank != Rank::all) return true;
+    return position.nodes.size() > 1 && kind.takes_node_out() && !kind.hits_one_node() &&
            kind.sample.fault.b.empty() && (persists_ || !kind.ends_process());
 }
 
 bool Guide::can_follow(const Episode& episode, const FaultChoice& second) const {
     const Kind& first = kinds_[episode.first.kind];
     const Kind& kind = kinds_[second.kind];
-    const bool on_all = seats_[episode.first.seat].rank == Rank::all;
-    const bool same = second.relation == Relation::same || on_all || seats_.size() == 1;
+    const bool on_all = positions_[episode.first.position].rank == Rank::all;
+    const bool same = second.relation == Relation::same || on_all || positions_.size() == 1;
     if (!can_hit(second, true) || kind.sample.once || !can_share_run(file_, first, kind))
         return false;
-    if (second.relation != Relation::seat && (first.effect == Effect::quiet || on_all))
+    if (second.relation != Relation::position && (first.effect == Effect::quiet || on_all))
         return false;
     if (!persists_ && kind.ends_process() && !same) {
         if (first.ends_process() || episode.prelude || !episode.seconds.empty()) return false;
@@ -105,10 +107,10 @@ bool Guide::is_neglected(std::size_t group, const Kind& kind) const {
     std::size_t total = 0;
     for (const auto& [other, count] : way->second)
         total += count;
-    return 2 * (seats_.back().group + 1) * way->second.at(group) < total;
+    return 2 * (positions_.back().group + 1) * way->second.at(group) < total;
 }
 
-// The moments and seats among which the next fault of a kind is chosen.
+// The moments and positions among which the next fault of a kind is chosen.
 std::vector<Episode>
 Guide::openings(std::size_t kind, std::size_t room, bool early, Dice& dice) const {
     const Kind& one = kinds_[kind];
@@ -122,11 +124,11 @@ Guide::openings(std::size_t kind, std::size_t room, bool early, Dice& dice) cons
         const bool logged = observed && moment.on->kind == EventKind::log;
         if (observed && (!options_.feedback || one.sample.form == ItemForm::call)) continue;
         if ((observed && moment.sightings < 2) || (logged && moment.at_startup)) continue;
-        for (const auto& [seat, occasion] : moment.seats) {
+        for (const auto& [position, occasion] : moment.positions) {
             Episode episode{
                 .moment = &moment,
                 .period_ns = occasion.period_ns.value_or(0),
-                .first = {kind, seat}};
+                .first = {kind, position}};
             if (!can_hit(episode.first, moment.on.has_value())) continue;
             // An event that seldom comes by itself needs the whole run, or a fault.
             const bool rare = episode.period_ns > meter_.pace().run_ns / 2;
@@ -145,7 +147,7 @@ Guide::openings(std::size_t kind, std::size_t room, bool early, Dice& dice) cons
                         : episode.prelude ? caused_call
                                           : steady_call;
             if (observed && !logged && !tried_moments_.contains(moment.id)) pool = new_call;
-            if (!moment.on && is_neglected(seats_[seat].group, one)) pool = new_group;
+            if (!moment.on && is_neglected(positions_[position].group, one)) pool = new_group;
             pools[pool].push_back(std::move(episode));
         }
     }
@@ -158,7 +160,7 @@ Guide::openings(std::size_t kind, std::size_t room, bool early, Dice& dice) cons
     return pools[dice.pick(shares)];
 }
 
-// Of any kind, on the same node, its peers or any seat.
+// Of any kind, on the same node, its peers or any position.
 std::optional<FaultChoice>
 Guide::draw_second(const Episode& episode, bool during, Dice& dice) const {
     constexpr int draws_max = 24; // nothing at all can come during some faults
@@ -167,12 +169,12 @@ Guide::draw_second(const Episode& episode, bool during, Dice& dice) const {
     for (int draws = 0; draws < draws_max; ++draws) {
         FaultChoice one{
             dice.pick(weights),
-            episode.first.seat,
+            episode.first.position,
             dice.below(first_long_level + 2),
             dice.one_in(2),
             static_cast<Relation>(dice.below(3)),
             during};
-        if (one.relation == Relation::seat) one.seat = dice.below(seats_.size());
+        if (one.relation == Relation::position) one.position = dice.below(positions_.size());
         if (kinds_[one.kind].is_instant()) one.level = 0;
         if (can_follow(episode, one)) return one;
     }
@@ -191,7 +193,7 @@ void Guide::add_seconds(Episode& episode, std::size_t room, Dice& dice) const {
 std::optional<Episode> Guide::draw_uniformly(std::size_t room, Dice& dice) const {
     Episode episode{
         .moment = &seen_.moments.at(""),
-        .first = {dice.below(kinds_.size()), dice.below(seats_.size()), 0, dice.one_in(2)}};
+        .first = {dice.below(kinds_.size()), dice.below(positions_.size()), 0, dice.one_in(2)}};
     if (!can_hit(episode.first, false)) return std::nullopt;
     if (!kinds_[episode.first.kind].is_instant()) episode.first.level = dice.below(1 + last_level);
     add_seconds(episode, room, dice);
@@ -207,19 +209,21 @@ Guide::choose(std::size_t kind, std::size_t room, bool early, Dice& dice) const 
     std::vector<std::uint64_t> weights(all.size());
     std::ranges::transform(all, weights.begin(), [&](const Episode& opening) {
         // Only a cut of all nodes at once leaves no replica to repair the others.
-        const Seat& seat = seats_[opening.first.seat];
-        return (one.effect == Effect::power && seat.rank == Rank::all ? seats_[0] : seat).weight;
+        const Position& position = positions_[opening.first.position];
+        return (one.effect == Effect::power && position.rank == Rank::all ? positions_[0]
+                                                                          : position)
+            .weight;
     });
     Episode episode = all[dice.pick(weights)];
     FaultChoice& first = episode.first;
     const bool calls = one.sample.form == ItemForm::call;
     // Nothing happens while the only node is down.
-    const bool brief = one.is_instant() || (one.ends_process() && seats_.size() == 1
+    const bool brief = one.is_instant() || (one.ends_process() && positions_.size() == 1
                                                 ? !dice.one_in(8)
                                                 : one.takes_node_out() && dice.one_in(5));
     first.level = brief ? dice.below(first_long_level)
                         : first_long_level + dice.below(1 + last_level - first_long_level);
-    if (one.effect == Effect::packets || seats_[first.seat].rank == Rank::all || calls)
+    if (one.effect == Effect::packets || positions_[first.position].rank == Rank::all || calls)
         first.level = std::min(first.level, first_long_level + (one.takes_node_out() ? 0 : 1));
     if (one.is_instant()) first.level = 0;
     first.variant = dice.one_in(2);
@@ -242,7 +246,7 @@ bool Guide::append(Proposal& proposal, const Episode& episode, std::uint64_t ste
     for (Pace pace = meter_.pace();;
          pace = {pace.reaction_ns * 3 / 4, pace.recovery_ns * 3 / 4, pace.run_ns * 3 / 4}) {
         items = proposal.items;
-        lay_out({file_, kinds_, seats_, seen_, pace, dice}, episode, step, items);
+        lay_out({file_, kinds_, positions_, seen_, pace, dice}, episode, step, items);
         if (file_.fits(items.back().slot_end)) break;
         if (!proposal.items.empty() || pace.run_ns == 0) return false;
     }
@@ -250,7 +254,8 @@ bool Guide::append(Proposal& proposal, const Episode& episode, std::uint64_t ste
     const Kind& kind = kinds_[episode.first.kind];
     turns_[episode.first.kind] += 1 / static_cast<double>(kind.weight);
     tried_moments_.insert(episode.moment->id);
-    if (kind.takes_node_out()) ++outages_[outage_of(kind)][seats_[episode.first.seat].group];
+    if (kind.takes_node_out())
+        ++outages_[outage_of(kind)][positions_[episode.first.position].group];
     proposal.items = std::move(items);
     return true;
 }
@@ -262,7 +267,7 @@ void Guide::force_failover(Proposal& proposal, std::uint64_t step, Dice& dice) {
     const Plan& plan = file_.plan();
     const Pace pace = meter_.pace();
     const FaultChoice choice{static_cast<std::size_t>(kind - kinds_.begin()), 0, last_level};
-    Item item = draw_item({file_, kinds_, seats_, seen_, pace, dice}, choice, {unforced_[0]});
+    Item item = draw_item({file_, kinds_, positions_, seen_, pace, dice}, choice, {unforced_[0]});
     item.process.clear();
     item.fault.start = Step(step);
     item.timing.name = file_.unused_name({});
@@ -281,10 +286,11 @@ void Guide::add_maintenance(Proposal& proposal, Dice& dice) const {
     for (std::size_t kind = 0; kind < kinds_.size(); ++kind) {
         const Item& sample = kinds_[kind].sample;
         if (sample.form != ItemForm::call || sample.once || dice.one_in(2)) continue;
-        for (std::size_t seat = 0; seat < std::min<std::size_t>(seats_[0].nodes.size(), 2);
-             ++seat) {
+        for (std::size_t position = 0;
+             position < std::min<std::size_t>(positions_[0].nodes.size(), 2); ++position) {
             Item& call = proposal.items.emplace_back(draw_item(
-                {file_, kinds_, seats_, seen_, {}, dice}, {kind, seat}, seats_[seat].draw(dice)));
+                {file_, kinds_, positions_, seen_, {}, dice}, {kind, position},
+                positions_[position].draw(dice)));
             call.fault.start = Step(steps * dice.scale(8, 24) / 100);
             call.every = 1 + steps * dice.scale(5, 24) / 100;
             if (!file_.accepts(proposal.items)) proposal.items.pop_back();

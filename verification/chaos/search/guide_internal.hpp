@@ -56,7 +56,7 @@ class Guide {
     const ScenarioFile& file_;
     const std::vector<Kind>& kinds_;
     const SearchOptions& options_;
-    std::vector<Seat> seats_;
+    std::vector<Position> positions_;
     Observations seen_;
     PaceMeter meter_;
     bool uniform_;

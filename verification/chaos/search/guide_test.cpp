@@ -9,8 +9,8 @@
 
 #include <promtact/base/atomic_file.hpp>
 #include <promtact/base/host/control_groups.hpp>
-#include <promtact/search/search.hpp>
 #include <promtact/scenario/kernel.hpp>
+#include <promtact/search/search.hpp>
 
 #include "chaos/verdict/causes_internal.hpp"
 #include "eventually.hpp"

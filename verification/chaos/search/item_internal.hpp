@@ -10,16 +10,16 @@
 
 namespace promtact::chaos {
 
-/// Whom a fault hits: the node in a seat, that of the fault before it, or that node's peers.
-enum class Relation : std::uint8_t { seat, same, peers };
+/// Whom a fault hits: the node in a position, that of the fault before it, or that node's peers.
+enum class Relation : std::uint8_t { position, same, peers };
 
 /// What a search has chosen about one fault. All else is left to chance.
 struct FaultChoice {
-    std::size_t kind = 0;  // an index into the search's kinds
-    std::size_t seat = 0;  // and into its seats
-    std::size_t level = 0; // of its length; see Pace::length_ns()
-    bool variant = false;  // inbound for a link, partial for a split, one thread for a pause
-    Relation relation = Relation::seat;
+    std::size_t kind = 0;     // an index into the search's kinds
+    std::size_t position = 0; // and into its positions
+    std::size_t level = 0;    // of its length; see Pace::length_ns()
+    bool variant = false;     // inbound for a link, partial for a split, one thread for a pause
+    Relation relation = Relation::position;
     bool during = false; // the fault before it, and not after
     friend bool operator==(const FaultChoice&, const FaultChoice&) = default;
 };

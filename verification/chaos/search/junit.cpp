@@ -4,9 +4,9 @@
 
 #include <promtact/base/numbers.hpp>
 #include <promtact/base/text.hpp>
+#include <promtact/cli/conclusion.hpp>
 #include <promtact/sandbox/sandbox.hpp>
 #include <promtact/search/junit.hpp>
-#include <promtact/cli/conclusion.hpp>
 
 namespace promtact::chaos {
 namespace {
@@ -15,7 +15,7 @@ std::string node_logs(const std::filesystem::path& out) {
     std::string text;
     for (std::uint32_t id = 1; id <= nodes_max; ++id) {
         const std::filesystem::path log = out / "logs" / fmt::format("node-{}.log", id);
-        if (const std::string tail = log_tail(log); !tail.empty())
+        if (const std::string tail = sandbox::log_tail(log); !tail.empty())
             text += fmt::format("==> {} <==\n{}\n", log.string(), tail);
     }
     return text;

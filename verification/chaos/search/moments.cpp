@@ -38,28 +38,28 @@ std::optional<std::uint64_t> period_of(
 } // namespace
 
 Observations::Observations(
-    const Plan& plan, const std::vector<Kind>& kinds, const std::vector<Seat>& seats)
-    : plan_(plan), kinds_(kinds), seats_(seats) {
-    for (std::size_t at = 0; at < seats.size(); ++at) {
-        const Seat& seat = seats[at];
-        const Readiness ready = *settings_of(plan.cluster, seat.nodes[0].value()).ready;
-        if (ready.port != 0) ports[seat.group].insert(ready.port);
-        moment("", std::nullopt).seats[at].period_ns = 0;
+    const Plan& plan, const std::vector<Kind>& kinds, const std::vector<Position>& positions)
+    : plan_(plan), kinds_(kinds), positions_(positions) {
+    for (std::size_t at = 0; at < positions.size(); ++at) {
+        const Position& position = positions[at];
+        const Readiness ready = *settings_of(plan.cluster, position.nodes[0].value()).ready;
+        if (ready.port != 0) ports[position.group].insert(ready.port);
+        moment("", std::nullopt).positions[at].period_ns = 0;
         const auto occasion = [&](EventKind event) -> Occasion& {
-            return moment(std::string(to_string(event)), Trigger{event}).seats[at];
+            return moment(std::string(to_string(event)), Trigger{event}).positions[at];
         };
         occasion(EventKind::sync).period_ns = occasion(EventKind::write).period_ns = 0;
-        const bool ranked = seat.rank <= Rank::follower && seat.nodes.size() > 1;
-        const std::size_t leader = seat.rank == Rank::follower ? at - 1 : at;
+        const bool ranked = position.rank <= Rank::follower && position.nodes.size() > 1;
+        const std::size_t leader = position.rank == Rank::follower ? at - 1 : at;
         for (std::size_t kind = 0; kind < kinds.size(); ++kind) {
             const Kind& one = kinds[kind];
             // While the clients are idle, after a start, after an election, and during a catch-up.
             if (one.effect == Effect::quiet)
                 occasion(EventKind::begin).preludes.push_back({{kind, at, first_long_level}});
-            if (one.effect == Effect::kill && seat.rank != Rank::all)
+            if (one.effect == Effect::kill && position.rank != Rank::all)
                 occasion(EventKind::ready).preludes.push_back({{kind, at, 0}, true});
             if (!ranked || !one.takes_node_out() || one.is_instant()) continue;
-            if (seat.led)
+            if (position.led)
                 occasion(EventKind::leader).preludes.push_back({{kind, leader, first_long_level}});
             occasion(EventKind::end)
                 .preludes.push_back({{kind, leader + 1, first_long_level + 1}, true});
@@ -91,7 +91,7 @@ void Observations::note_misses(
     for (std::size_t index = 0; index < items.size(); ++index) {
         const Item& item = items[index];
         if (item.target.empty() || !item.choice || outcomes[index].occurrences > 0) continue;
-        Occasion& occasion = moments.at(item.target).seats[item.choice->seat];
+        Occasion& occasion = moments.at(item.target).positions[item.choice->position];
         const Item& first = *std::ranges::find(items, item.slot_end, &Item::slot_end);
         if (&first == &item) occasion.period_ns.reset();
         std::erase_if(
@@ -108,7 +108,8 @@ std::optional<Prelude> Observations::prelude_of(
         const auto item = std::ranges::find(items, call->action.procedure, &Item::procedure);
         if (item == items.end()) return std::nullopt;
         return Prelude{
-            {item->choice->kind, seat_at(seats_, report, call->action.node, call->begin_ns)}};
+            {item->choice->kind,
+             position_at(positions_, report, call->action.node, call->begin_ns)}};
     }
     std::optional<Prelude> best;
     std::tuple<std::uint64_t, bool, bool, bool, std::size_t> best_rank;
@@ -126,7 +127,7 @@ std::optional<Prelude> Observations::prelude_of(
         best_rank = rank;
         const std::uint32_t node = own ? event.node : one.nodes.at(0).value();
         best = Prelude{
-            {choice.kind, seat_at(seats_, report, node, one.begin_ns), choice.level,
+            {choice.kind, position_at(positions_, report, node, one.begin_ns), choice.level,
              choice.variant},
             one.end_ns <= event.time_ns};
     }
@@ -139,7 +140,8 @@ std::uint64_t Observations::learn(
     note_steps(report);
     if (report.load_end_ns) note_misses(items, outcomes);
     for (const auto& [node, used] : report.ports)
-        ports[seats_[seat_at(seats_, report, node, 0)].group].insert(used.begin(), used.end());
+        ports[positions_[position_at(positions_, report, node, 0)].group].insert(
+            used.begin(), used.end());
     std::uint64_t calm_ns = UINT64_MAX;
     std::uint64_t faults = 0;
     for (std::size_t index = 0; index < items.size(); ++index) {
@@ -158,14 +160,14 @@ std::uint64_t Observations::learn(
         if (!listed[name].contains(event.node) && ++one.sightings == 2) ++confirmed;
         one.in_bursts = event.count >= 2 * ++listed[name][event.node];
         traced = traced || event.kind == EventKind::fsync || report.tracing.only_observed;
-        const std::size_t seat = seat_at(seats_, report, event.node, event.time_ns);
+        const std::size_t position = position_at(positions_, report, event.node, event.time_ns);
         if (call_at(event.time_ns, report) == nullptr)
-            times[{name, seat, event.node}].push_back(event.time_ns);
+            times[{name, position, event.node}].push_back(event.time_ns);
         const std::optional<Prelude> prelude = prelude_of(event, items, outcomes, report);
         if (!prelude) continue;
         one.at_startup =
             one.at_startup && prelude->ended && kinds_[prelude->fault.kind].ends_process();
-        std::vector<Prelude>& preludes = one.seats[seat].preludes;
+        std::vector<Prelude>& preludes = one.positions[position].preludes;
         std::erase(preludes, *prelude);
         if (preludes.size() == preludes_max) preludes.erase(preludes.begin());
         preludes.push_back(*prelude);
@@ -175,7 +177,7 @@ std::uint64_t Observations::learn(
             period_of(all, calm_ns, faults, plan_.scenario.steps * plan_.scenario.tick_ns);
         if (!period) continue;
         Moment& one = moments.at(std::get<0>(key));
-        one.seats[std::get<1>(key)].period_ns = period;
+        one.positions[std::get<1>(key)].period_ns = period;
         one.at_startup = false;
     }
     return confirmed;

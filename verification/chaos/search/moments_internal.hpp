@@ -49,7 +49,7 @@ struct Prelude {
     friend bool operator==(const Prelude&, const Prelude&) = default;
 };
 
-/// How an event comes about in one seat.
+/// How an event comes about in one position.
 struct Occasion {
     std::optional<std::uint64_t> period_ns{}; // set if it needs no fault
     std::vector<Prelude> preludes{};
@@ -59,7 +59,7 @@ struct Moment {
     std::size_t id = 0;
     std::string name{};          // "rename `snap/db`"; empty unless it was observed
     std::optional<Trigger> on{}; // unset: any time. `begin` and `end` are the prelude's
-    std::map<std::size_t, Occasion> seats{};
+    std::map<std::size_t, Occasion> positions{};
     std::uint64_t sightings = 0; // by run and node. What has only 1 may have a random name
     bool in_bursts = false;      // one operation may make the call several times
     bool at_startup = true;      // it has only followed the start of its node
@@ -69,7 +69,8 @@ struct Moment {
 class Observations {
   public:
     /// Begins with the moments that every cluster has.
-    Observations(const Plan& plan, const std::vector<Kind>& kinds, const std::vector<Seat>& seats);
+    Observations(
+        const Plan& plan, const std::vector<Kind>& kinds, const std::vector<Position>& positions);
 
     /// `outcomes` has one for each item. Returns how many events have now been seen twice.
     std::uint64_t learn(
@@ -92,7 +93,7 @@ class Observations {
 
     const Plan& plan_;
     const std::vector<Kind>& kinds_;
-    const std::vector<Seat>& seats_;
+    const std::vector<Position>& positions_;
 };
 
 } // namespace promtact::chaos

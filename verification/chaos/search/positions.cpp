@@ -5,20 +5,21 @@
 namespace promtact::chaos {
 namespace {
 
-void add_group(std::vector<Seat>& seats, Seat seat) {
-    if (seat.nodes.empty()) return;
-    const bool main = seats.empty();
-    const bool ranked = main || seat.led;
-    seat.group = main ? 0 : seats.back().group + 1;
+void add_group(std::vector<Position>& positions, Position position) {
+    if (position.nodes.empty()) return;
+    const bool main = positions.empty();
+    const bool ranked = main || position.led;
+    position.group = main ? 0 : positions.back().group + 1;
     const auto add = [&](Rank rank, std::uint64_t weight) {
-        seat.rank = rank;
-        seat.weight = weight;
-        seats.push_back(seat);
+        position.rank = rank;
+        position.weight = weight;
+        positions.push_back(position);
     };
     add(ranked ? Rank::leader : Rank::any, main ? 6 : 4);
-    if (seat.nodes.size() == 1) return;
+    if (position.nodes.size() == 1) return;
     if (ranked) add(Rank::follower, main ? 6 : 3);
-    if (seat.led && seat.nodes.size() > 2) add(Rank::any, 1); // "follower" is only the next node
+    if (position.led && position.nodes.size() > 2)
+        add(Rank::any, 1); // "follower" is only the next node
     add(Rank::all, 2);
 }
 
@@ -30,14 +31,14 @@ bool led_at(
 
 } // namespace
 
-std::vector<NodeId> Seat::draw(Dice& dice) const {
+std::vector<NodeId> Position::draw(Dice& dice) const {
     if (rank == Rank::all) return nodes;
     if (rank == Rank::any) return {dice.one_of(nodes)};
     if (rank == Rank::leader) return {led ? scenario::role_leader : nodes[0]};
     return {led ? scenario::role_follower : nodes[1 + dice.below(nodes.size() - 1)]};
 }
 
-std::vector<Seat> seats_of(const Plan& plan) {
+std::vector<Position> positions_of(const Plan& plan) {
     const Cluster& cluster = plan.cluster;
     const std::vector<std::uint32_t> members = members_of(plan);
     const auto program_of = [&cluster](std::uint32_t node) {
@@ -46,41 +47,42 @@ std::vector<Seat> seats_of(const Plan& plan) {
         words.push_back(settings.root.value_or("").string());
         return words;
     };
-    Seat main{
+    Position main{
         .led = cluster.roles.empty() ? cluster.status : cluster.roles[cluster.main_role].status};
-    std::map<Command, Seat> others;
+    std::map<Command, Position> others;
     for (const std::uint32_t node : members) {
         const NodeRole* role = role_of(cluster, node);
         if (role == nullptr || role == &cluster.roles[cluster.main_role]) {
             main.nodes.emplace_back(node);
         } else {
-            const Seat seat{.role = role->name, .led = role->status};
-            others.emplace(Command{role->name}, seat).first->second.nodes.emplace_back(node);
+            const Position position{.role = role->name, .led = role->status};
+            others.emplace(Command{role->name}, position).first->second.nodes.emplace_back(node);
         }
         if (role == nullptr && program_of(node) != program_of(members[0]))
             others[program_of(node)].nodes.emplace_back(node);
     }
-    std::vector<Seat> seats;
-    add_group(seats, main);
+    std::vector<Position> positions;
+    add_group(positions, main);
     for (const auto& entry : others)
-        add_group(seats, entry.second);
-    return seats;
+        add_group(positions, entry.second);
+    return positions;
 }
 
-std::size_t seat_at(
-    const std::vector<Seat>& seats, const Report& report, std::uint32_t node,
+std::size_t position_at(
+    const std::vector<Position>& positions, const Report& report, std::uint32_t node,
     std::uint64_t time_ns) {
     bool leads = led_at(report.leaders, node, time_ns);
     for (const RoleReport& role : report.roles)
         leads = leads || led_at(role.leaders, node, time_ns);
-    std::size_t found = seats[0].nodes.size() > 1 ? 1 : 0;
-    for (std::size_t index = 0; index < seats.size(); ++index) {
-        const Seat& seat = seats[index];
-        if (std::ranges::count(seat.nodes, NodeId(node)) == 0) continue;
+    std::size_t found = positions[0].nodes.size() > 1 ? 1 : 0;
+    for (std::size_t index = 0; index < positions.size(); ++index) {
+        const Position& position = positions[index];
+        if (std::ranges::count(position.nodes, NodeId(node)) == 0) continue;
         const bool first =
-            seat.led && seat.nodes.size() > 1 ? leads : seat.nodes[0] == NodeId(node);
-        if (seat.rank == Rank::leader && first) return index;
-        if (seat.rank == Rank::follower || (seat.rank == Rank::any && !seat.led)) found = index;
+            position.led && position.nodes.size() > 1 ? leads : position.nodes[0] == NodeId(node);
+        if (position.rank == Rank::leader && first) return index;
+        if (position.rank == Rank::follower || (position.rank == Rank::any && !position.led))
+            found = index;
     }
     return found;
 }

@@ -13,7 +13,7 @@ namespace promtact::chaos {
 
 enum class Rank : std::uint8_t { leader, follower, any, all };
 
-struct Seat {
+struct Position {
     std::size_t group = 0;       // a role; without roles, the nodes that run one program
     std::string role{};          // empty for the main one
     std::vector<NodeId> nodes{}; // of the group
@@ -26,10 +26,10 @@ struct Seat {
 };
 
 /// The first is the leader of the main role.
-std::vector<Seat> seats_of(const Plan& plan);
-/// The seat that a node had just before that time of a run. A spare counts as a follower.
-std::size_t seat_at(
-    const std::vector<Seat>& seats, const Report& report, std::uint32_t node,
+std::vector<Position> positions_of(const Plan& plan);
+/// The position that a node had just before that time of a run. A spare counts as a follower.
+std::size_t position_at(
+    const std::vector<Position>& positions, const Report& report, std::uint32_t node,
     std::uint64_t time_ns);
 
 } // namespace promtact::chaos

@@ -85,7 +85,7 @@ ItemEvidence weigh_evidence(
     const ScenarioFile& file, const Schedule& schedule, const Report& report,
     std::uint64_t seen_ns) {
     const std::vector<ItemOutcome> outcomes = outcomes_of(file, schedule, report);
-    const std::vector<Seat> seats = seats_of(file.plan());
+    const std::vector<Position> positions = positions_of(file.plan());
     ItemEvidence evidence;
     Dice dice(0, 0);
     for (std::size_t index = 0; index < outcomes.size(); ++index) {
@@ -94,20 +94,22 @@ ItemEvidence weigh_evidence(
         evidence.suspects.push_back(index);
         Item item = schedule.items[index];
         if (item.slot_end == 0 || scenario::is_quiet(item.fault) || one.nodes.empty()) continue;
-        const Seat& seat = seats[seat_at(seats, report, one.nodes[0].value(), one.begin_ns)];
-        const bool by_role = seat.led && one.nodes.size() == 1;
+        const Position& position =
+            positions[position_at(positions, report, one.nodes[0].value(), one.begin_ns)];
+        const bool by_role = position.led && one.nodes.size() == 1;
         if (!item.awaited().empty()) item.timing.on.reset();
         if (item.timing.on) {
-            if (by_role && !item.timing.on->nodes.empty()) item.timing.on->nodes = seat.draw(dice);
+            if (by_role && !item.timing.on->nodes.empty())
+                item.timing.on->nodes = position.draw(dice);
         } else {
             item.fault.start = Step(item.slot_begin);
             if (!scenario::needs_leader(item.fault)) {
                 (item.is_inbound() ? item.fault.b : item.fault.a) =
-                    by_role ? seat.draw(dice) : one.nodes;
+                    by_role ? position.draw(dice) : one.nodes;
             }
             if (const auto on = event_before(one, report)) evidence.events[item.timing.name] = *on;
         }
-        item.role = seat.role;
+        item.role = position.role;
         evidence.observed[item.timing.name] = item;
     }
     std::optional<std::size_t> cited;

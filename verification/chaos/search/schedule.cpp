@@ -2,8 +2,8 @@
 // Copyright the Promtact authors
 #include <algorithm>
 
-#include <promtact/base/text/json_line.hpp>
 #include <promtact/base/numbers.hpp>
+#include <promtact/base/text/json_line.hpp>
 
 #include "chaos/disks/disk_support_internal.hpp"
 #include "schedule_internal.hpp"

@@ -6,10 +6,10 @@
 #include <fmt/core.h>
 
 #include <promtact/base/counted.hpp>
-#include <promtact/base/text/json_writer.hpp>
 #include <promtact/base/numbers.hpp>
-#include <promtact/base/text/shell_word.hpp>
 #include <promtact/base/text.hpp>
+#include <promtact/base/text/json_writer.hpp>
+#include <promtact/base/text/shell_word.hpp>
 #include <promtact/search/search.hpp>
 
 #include "chaos/run/phases_internal.hpp"

@@ -4,8 +4,8 @@
 // `promtact chaos` as a user runs it.
 #include <csignal>
 
-#include <promtact/chaos/network.hpp>
 #include <promtact/block/volume.hpp>
+#include <promtact/chaos/network.hpp>
 #include <promtact/trace/seccomp_filter.hpp>
 
 #include "command_fixture_internal.hpp"
@@ -244,8 +244,7 @@ TEST_F(ChaosExample, SerializableReadsOfEtcdAreCaught) {
 }
 
 TEST_F(ChaosExample, PromtactdSurvivesPowerCutsAndSoDoesItsSimulation) {
-    if (!powercut::check_host(powercut::FileSystem::ext4))
-        GTEST_SKIP() << "needs FUSE and loop devices";
+    if (!block::check_host(block::FileSystem::ext4)) GTEST_SKIP() << "needs FUSE and loop devices";
     expect(example("power"), 0, {"3 nodes lost power", "verdict: pass"});
     const auto simulated = process::run(
         {.argv = {test_build_path("bin/promtact"), "simulate", "-c", example("power")[1]}});
@@ -254,8 +253,7 @@ TEST_F(ChaosExample, PromtactdSurvivesPowerCutsAndSoDoesItsSimulation) {
 
 TEST_F(ChaosExample, EtcdSurvivesPowerCutsOnlyWithFsync) {
     if (!process::find_program("etcd")) GTEST_SKIP() << "needs etcd-server";
-    if (!powercut::check_host(powercut::FileSystem::ext4))
-        GTEST_SKIP() << "needs FUSE and loop devices";
+    if (!block::check_host(block::FileSystem::ext4)) GTEST_SKIP() << "needs FUSE and loop devices";
     expect(example("etcd-power"), 0, {"3 nodes lost power", "verdict: pass"});
     expect(example("etcd-no-fsync"), 1, {"verdict: fail", "writes were lost"});
 }

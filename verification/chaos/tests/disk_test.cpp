@@ -49,7 +49,7 @@ class ChaosDisk : public ChaosCommand {
     void SetUp() override {
         ChaosCommand::SetUp();
         share_directory();
-        const auto host = powercut::check_host(powercut::FileSystem::ext4);
+        const auto host = block::check_host(block::FileSystem::ext4);
         if (!host) GTEST_SKIP() << host.error().context;
     }
     Words store(const std::string& mode, const std::string& faults) {
@@ -128,8 +128,8 @@ TEST_F(ChaosDisk, IgnoredFlushesCountOnceACutFollows) {
     // Whatever becomes of the file system, the run must not pass. This seed keeps nothing.
     Words words = store("sync", disk_fault(R"("lost")", 110) + "," + cut);
     std::uint64_t seed = 0;
-    while (powercut::draw_keep(ChoiceStream(seed, Purpose::disk_tear, 1).bits({1})) !=
-           powercut::Keep::nothing)
+    while (block::draw_keep(ChoiceStream(seed, Purpose::disk_tear, 1).bits({1})) !=
+           block::Keep::nothing)
         ++seed;
     words.insert(words.end(), {"--seed", std::to_string(seed)});
     expect(words, 1, {"verdict: fail", "flushes ignored\n", "were lost"});

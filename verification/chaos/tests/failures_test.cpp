@@ -16,7 +16,7 @@ class ChaosFailure : public ChaosCommand {
     void SetUp() override {
         ChaosCommand::SetUp();
         share_directory();
-        const auto host = powercut::check_host(powercut::FileSystem::ext4);
+        const auto host = block::check_host(block::FileSystem::ext4);
         if (!host) GTEST_SKIP() << host.error().context;
     }
     // The node runs `first` in its data directory, and after the cut `second`.
@@ -43,7 +43,7 @@ TEST_F(ChaosFailure, ANodeThatCannotRestartIsShownWithTheChangesOfItsCut) {
     // Without a journal, no commit can make the rename durable before the cut.
     const std::string undone = "the cut undid the rename of `tmp` to `db`";
     const std::string disk = R"("fileSystem": "ext4-nojournal")";
-    if (const auto host = powercut::check_host(powercut::FileSystem::ext4_nojournal); !host)
+    if (const auto host = block::check_host(block::FileSystem::ext4_nojournal); !host)
         GTEST_SKIP() << host.error().context;
     expect(
         rebooted(disk, replace, check), 1,
@@ -59,7 +59,7 @@ TEST_F(ChaosFailure, ANodeThatCannotRestartIsShownWithTheChangesOfItsCut) {
 }
 
 TEST_F(ChaosFailure, ANodeIsNotBlamedForHalfARenameWithoutAJournal) {
-    if (const auto host = powercut::check_host(powercut::FileSystem::ext4_nojournal); !host)
+    if (const auto host = block::check_host(block::FileSystem::ext4_nojournal); !host)
         GTEST_SKIP() << host.error().context;
     // Syncing a neighbour writes the freed inode of the old file, and not the directory.
     expect(

@@ -18,8 +18,8 @@
 #include <gtest/gtest.h>
 
 #include <promtact/base/error_text.hpp>
-#include <promtact/base/os/list_directory.hpp>
 #include <promtact/base/numbers.hpp>
+#include <promtact/base/os/list_directory.hpp>
 #include <promtact/netns/leak_audit.hpp>
 #include <promtact/scenario/read_scenario.hpp>
 

@@ -9,8 +9,8 @@
 #include <sys/wait.h>
 
 #include <promtact/chaos/network.hpp>
-#include <promtact/sandbox/sandbox.hpp>
 #include <promtact/sandbox/pid_namespace.hpp>
+#include <promtact/sandbox/sandbox.hpp>
 
 #include "command_fixture_internal.hpp"
 
@@ -123,7 +123,7 @@ TEST_F(ChaosIsolation, ANodeUnderRunuserRunsAgainAfterEveryPause) {
         .argv = {"runuser", "-u", "nobody", "--", "sh", "-c", report_parent},
         .directory = "/",
         .log = directory / "beats"};
-    Sandbox sandbox = *Sandbox::start(network.fabric().host(1), program);
+    sandbox::Sandbox sandbox = *sandbox::Sandbox::start(network.fabric().host(1), program);
     const auto lines = [&] { return std::ranges::count(text_of(program.log), '\n'); };
     ASSERT_TRUE(eventually([&] { return lines() > 0; }));
     for (int round = 0; round < 30; ++round) {
@@ -156,7 +156,8 @@ TEST_F(ChaosIsolation, AProgramStartsWhenItsPidEqualsThatOfItsKeeperOnTheHost) {
         ::_exit(WEXITSTATUS(status));
     };
     const process::Options program{.argv = {"sh", "-c", "exit 7"}, .before_exec = note_keeper};
-    Result<Sandbox> sandbox = Sandbox::start(network.fabric().host(1), program, -1, take_its_pid);
+    Result<sandbox::Sandbox> sandbox =
+        sandbox::Sandbox::start(network.fabric().host(1), program, -1, take_its_pid);
     ASSERT_TRUE(sandbox) << describe(sandbox.error());
     EXPECT_EQ(sandbox->exit_code(std::chrono::seconds(60)), 7);
 }

@@ -31,7 +31,7 @@ class ChaosTriggers : public ChaosCommand {
     std::size_t starts(int id) const {
         return text_of(directory / (id == 1 ? "starts-1" : "starts-2")).size();
     }
-    static bool has_disks() { return powercut::check_host(powercut::FileSystem::ext4).has_value(); }
+    static bool has_disks() { return block::check_host(block::FileSystem::ext4).has_value(); }
 };
 
 TEST_F(ChaosTriggers, ALogLineStartsAFaultOnItsNodeAndThatStartsTheNext) {

@@ -67,7 +67,7 @@ Tracers::~Tracers() {
 
 Result<void> Tracers::check_host(const netns::Namespace& where, const std::string& users) {
     const trace::SeccompProgram filter = file_call_filter(CallTraps::Stops::syncs);
-    const Result<Sandbox> started = start(where, {.argv = {"/bin/true"}}, [&] {
+    const Result<sandbox::Sandbox> started = start(where, {.argv = {"/bin/true"}}, [&] {
         return filter.install(SECCOMP_FILTER_FLAG_SPEC_ALLOW);
     });
     if (started) return {};
@@ -92,7 +92,7 @@ void Tracers::jump(std::int64_t ns) {
     }
 }
 
-Result<Sandbox> Tracers::start(
+Result<sandbox::Sandbox> Tracers::start(
     const netns::Namespace& where, process::Options options, const std::function<int()>& inside,
     CallTraps* traps, const NodePlaces& places) {
     const CallTraps::Stops stops =
@@ -127,7 +127,7 @@ Result<Sandbox> Tracers::start(
     const auto clock_filter = shifts_ ? process::wall_clock_filter() : trace::SeccompProgram{};
     const auto file_filter = stops_files ? file_call_filter(stops) : trace::SeccompProgram{};
     // Before `inside`, which may give up the right to install a filter.
-    Result<Sandbox> started = Sandbox::start(where, std::move(options), -1, [&] {
+    Result<sandbox::Sandbox> started = sandbox::Sandbox::start(where, std::move(options), -1, [&] {
         int error = request_tracing(theirs.get());
         if (error == 0 && shifts_) error = clock_filter.install();
         if (error == 0 && stops_files) error = file_filter.install(SECCOMP_FILTER_FLAG_SPEC_ALLOW);

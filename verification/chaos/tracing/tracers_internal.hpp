@@ -11,9 +11,9 @@
 #include <set>
 #include <thread>
 
-#include <promtact/trace/clock_tracer.hpp>
-#include <promtact/sandbox/sandbox.hpp>
 #include <promtact/crash_model/mount.hpp>
+#include <promtact/sandbox/sandbox.hpp>
+#include <promtact/trace/clock_tracer.hpp>
 
 #include "file_call_internal.hpp"
 
@@ -34,7 +34,7 @@ class Tracers {
     Result<void> check_host(const netns::Namespace& where, const std::string& users);
     /// Like Sandbox::start(), and traces the program with all its descendants.
     /// Lifetime: `traps` is null, or outlives this object.
-    Result<Sandbox> start(
+    Result<sandbox::Sandbox> start(
         const netns::Namespace& where, process::Options options, const std::function<int()>& inside,
         CallTraps* traps = nullptr, const NodePlaces& places = {});
     /// See IgnoredSignals.
@@ -54,7 +54,7 @@ class Tracers {
     };
     bool shifts_ = false;
     std::atomic<bool> changed_call_ = false;
-    process::TracedClock state_{.before_signal = posix::restart_watched_call};
+    process::TracedClock state_{.before_signal = crash_model::restart_watched_call};
     std::list<Tracer> tracers_{}; // one for each sandbox
 };
 

@@ -11,12 +11,12 @@
 
 namespace promtact::chaos {
 
-Result<Sandbox> start_test(
+Result<sandbox::Sandbox> start_test(
     const netns::Namespace& where, process::Options test, const Invoker* invoker,
     const std::function<int()>& as_root) {
-    if (invoker == nullptr) return Sandbox::start(where, std::move(test));
+    if (invoker == nullptr) return sandbox::Sandbox::start(where, std::move(test));
     PROMTACT_TRY_ASSIGN(const UniqueFd socket, invoker->wrap(test));
-    return Sandbox::start(where, std::move(test), -1, [&] {
+    return sandbox::Sandbox::start(where, std::move(test), -1, [&] {
         const int error = as_root ? as_root() : 0;
         return error != 0 ? error : invoker->account().become();
     });
@@ -43,7 +43,8 @@ std::function<int()> hide_nodes_files(const std::filesystem::path& out, bool wit
 }
 
 void end_test(
-    Sandbox& test, const std::function<int()>& signal, const std::function<void()>& meanwhile,
+    sandbox::Sandbox& test, const std::function<int()>& signal,
+    const std::function<void()>& meanwhile,
     const std::function<void(const std::string&)>& progress) {
     if (signal() == SIGKILL || test.exit_code()) return;
     progress("interrupted; the test has 10 s to tear down, or until the next signal");

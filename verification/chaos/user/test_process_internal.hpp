@@ -11,7 +11,7 @@ namespace promtact::chaos {
 
 /// As `invoker`, or as ourselves if that is null. `as_root` runs in the test's mount namespace
 /// before it takes the invoker's ids, like `inside`. Errors: those of Sandbox::start()
-Result<Sandbox> start_test(
+Result<sandbox::Sandbox> start_test(
     const netns::Namespace& where, process::Options test, const Invoker* invoker,
     const std::function<int()>& as_root = {});
 
@@ -23,7 +23,8 @@ std::function<int()> hide_nodes_files(const std::filesystem::path& out, bool wit
 /// Passes on what `signal` returns, and waits up to 10 s for the test to tear down, or until that
 /// is SIGKILL. `meanwhile` is called every few milliseconds.
 void end_test(
-    Sandbox& test, const std::function<int()>& signal, const std::function<void()>& meanwhile,
+    sandbox::Sandbox& test, const std::function<int()>& signal,
+    const std::function<void()>& meanwhile,
     const std::function<void(const std::string&)>& progress);
 
 } // namespace promtact::chaos

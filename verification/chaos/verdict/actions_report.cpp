@@ -140,7 +140,7 @@ void add_actions(history::Run& page, const Report& report, const std::filesystem
         if (!one.started) continue;
         const std::string title = action_title(one.action);
         page.faults.push_back({"action: " + title, one.begin_ns, one.end_ns, action_evidence(one)});
-        std::string output = log_tail(out / "logs" / (action_log(i) + ".log"));
+        std::string output = sandbox::log_tail(out / "logs" / (action_log(i) + ".log"));
         if (!output.empty())
             page.logs.push_back({fmt::format("Action {}: {}", i + 1, title), std::move(output)});
     }

@@ -10,14 +10,14 @@
 #include <fmt/core.h>
 
 #include <promtact/base/numbers.hpp>
-#include <promtact/base/text/seconds_text.hpp>
 #include <promtact/base/text.hpp>
+#include <promtact/base/text/seconds_text.hpp>
 #include <promtact/scenario/kernel.hpp>
 
 #include "causes_internal.hpp"
+#include "disks/node_disk_internal.hpp"
 #include "faults/actions_internal.hpp"
 #include "findings_internal.hpp"
-#include "disks/node_disk_internal.hpp"
 #include "violations_internal.hpp"
 
 namespace promtact::chaos {

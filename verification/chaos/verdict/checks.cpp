@@ -65,7 +65,7 @@ std::string edn_to_json_lines(std::string_view edn) {
 void conclude_check(
     const HistoryCheck& check, int code, const std::filesystem::path& log, Report& report) {
     if (code == 0) return report.passed_checks.push_back(check.name);
-    const std::string tail = log_tail(log);
+    const std::string tail = sandbox::log_tail(log);
     const std::string output(strings::trimmed(tail));
     // Python, Java and Node.js also exit with 1 after a bug in the check itself.
     const std::string exception = find_final_exception(tail);
@@ -98,7 +98,7 @@ Result<void> run_checks(
         const std::filesystem::path log = options.out / "logs" / (check_log(index) + ".log");
         options.progress("running the check \"" + check.name + "\"");
         PROMTACT_TRY_ASSIGN(
-            Sandbox command, nodes.start_check(check.command, check_log(index), files));
+            sandbox::Sandbox command, nodes.start_check(check.command, check_log(index), files));
         const auto deadline = std::chrono::steady_clock::now() + check.timeout;
         while (!command.exit_code(std::chrono::milliseconds(20)) && !options.interrupted() &&
                std::chrono::steady_clock::now() < deadline) {

@@ -35,7 +35,7 @@ std::vector<std::string> node_names_of(const Plan& plan) {
     std::vector<std::string> names;
     bool own = false;
     for (std::uint32_t id = 1; id <= plan.scenario.nodes; ++id)
-        own |= names.emplace_back(host_names_of(plan.cluster, id)[0]) != host_name(id);
+        own |= names.emplace_back(host_names_of(plan.cluster, id)[0]) != sandbox::host_name(id);
     return own ? names : std::vector<std::string>{};
 }
 

@@ -395,7 +395,7 @@ std::string report_html(const Plan& plan, const RunOptions& options, const Repor
     if (!report.passed_checks.empty())
         page.facts.push_back({"Checks passed", strings::joined(report.passed_checks)});
     for (std::size_t index = 0; index < plan.cluster.checks.size(); ++index) {
-        std::string output = log_tail(options.out / "logs" / (check_log(index) + ".log"));
+        std::string output = sandbox::log_tail(options.out / "logs" / (check_log(index) + ".log"));
         if (!output.empty())
             page.logs.push_back({"Check " + plan.cluster.checks[index].name, std::move(output)});
     }
@@ -405,19 +405,21 @@ std::string report_html(const Plan& plan, const RunOptions& options, const Repor
             {fault.name(), fault.begin_ns, fault.end_ns, evidence_with_names(fault, report)});
     }
     for (std::uint32_t id = 1; id <= nodes; ++id) {
-        page.logs.push_back({fmt::format("Node {}", id), log_tail(node_log(options.out, id))});
+        page.logs.push_back(
+            {fmt::format("Node {}", id), sandbox::log_tail(node_log(options.out, id))});
         for (const auto& sidecar : settings_of(plan.cluster, id).sidecars) {
             const std::string file = fmt::format("node-{}-{}.log", id, sidecar.first);
             page.logs.push_back(
                 {fmt::format("Sidecar {} of node {}", sidecar.first, id),
-                 log_tail(options.out / "logs" / file)});
+                 sandbox::log_tail(options.out / "logs" / file)});
         }
-        std::string check = log_tail(options.out / "logs" / fmt::format("ready-{}.log", id));
+        std::string check =
+            sandbox::log_tail(options.out / "logs" / fmt::format("ready-{}.log", id));
         if (!check.empty())
             page.logs.push_back({fmt::format("Readiness check of node {}", id), std::move(check)});
     }
     if (options.unattended)
-        page.logs.push_back({"Command", log_tail(options.out / "logs/command.log")});
+        page.logs.push_back({"Command", sandbox::log_tail(options.out / "logs/command.log")});
     add_headline(page, report);
     add_actions(page, report, options.out);
     add_findings(page, report);

@@ -11,19 +11,19 @@
 #include "machine/commands_internal.hpp"
 #include "verdict_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 
 /// What a search may ask of a backend.
 struct Abilities {
     bool parallel = true;     // several of them have the same paths and ports, without sharing them
-    bool steps_stores = true; // posix::RecordOptions::stepped_stores
+    bool steps_stores = true; // crash_model::RecordOptions::stepped_stores
 };
 
 /// One run of a command.
 struct Execution {
     Start start;
     const std::vector<std::string>& environment;
-    bool notes_reads; // otherwise posix::Recording::read may be incomplete
+    bool notes_reads; // otherwise crash_model::Recording::read may be incomplete
     std::function<bool()> stop;
     bool repeatable; // see Backend::wants_repeat()
 };
@@ -42,11 +42,11 @@ class Backend {
 
     /// See Executor::boot().
     virtual Result<void> boot(
-        posix::Image start, const sandbox::Layer& outside, posix::RecordOptions options,
+        crash_model::Image start, const sandbox::Layer& outside, crash_model::RecordOptions options,
         bool quiet_outside) = 0;
     /// Returns the exit code, or nothing if the command was stopped.
     virtual Result<std::optional<int>> execute(const Execution& execution) = 0;
-    virtual Result<posix::Recording> shut_down(OutsideHistory& outside) = 0;
+    virtual Result<crash_model::Recording> shut_down(OutsideHistory& outside) = 0;
     /// Whether execute() has failed only because it took a shortcut that does not suit the command.
     /// The caller then starts again from boot(), without shut_down().
     [[nodiscard]] virtual bool wants_repeat() const { return false; }
@@ -60,11 +60,11 @@ class Backend {
 
     /// A clock for timeouts, which leaves out the time spent on stacks and on the files outside.
     [[nodiscard]] virtual std::chrono::steady_clock::time_point now() const = 0;
-    // These are as in posix::Mount.
-    [[nodiscard]] virtual posix::Status status() const = 0;
+    // These are as in crash_model::Mount.
+    [[nodiscard]] virtual crash_model::Status status() const = 0;
     [[nodiscard]] virtual std::chrono::nanoseconds stack_delay() const = 0;
-    [[nodiscard]] virtual std::set<posix::Difference> differences() const = 0;
-    virtual void add(posix::Call call, std::string_view line) = 0;
+    [[nodiscard]] virtual std::set<crash_model::Difference> differences() const = 0;
+    virtual void add(crash_model::Call call, std::string_view line) = 0;
     virtual std::string lines() = 0;
     virtual bool test_said_done() = 0;
 };
@@ -74,4 +74,4 @@ Result<std::unique_ptr<Backend>> fuse_backend(const Plan& plan, OutsideLedger& l
 /// Errors: unsupported, naming what the host lacks; those of creating a directory in $TMPDIR
 Result<std::unique_ptr<Backend>> ptrace_backend(const Plan& plan);
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

@@ -14,7 +14,7 @@
 
 #include "backend_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 namespace {
 
 // A new network namespace for each state would cost more than the state. With these two settings
@@ -33,7 +33,8 @@ Result<void> forget_closed_sockets() {
 class FuseBackend final : public Backend {
   public:
     FuseBackend(
-        const Plan& plan, netns::Fabric fabric, posix::Mount mount, BootImage base, UniqueFd files)
+        const Plan& plan, netns::Fabric fabric, crash_model::Mount mount, BootImage base,
+        UniqueFd files)
         : plan_(plan), fabric_(std::move(fabric)), mount_(std::move(mount)), base_(std::move(base)),
           files_(std::move(files)) {}
 
@@ -45,7 +46,7 @@ class FuseBackend final : public Backend {
     Outside* overlay() const override { return base_.outside.get(); }
 
     Result<void> boot(
-        posix::Image start, const sandbox::Layer& outside, posix::RecordOptions options,
+        crash_model::Image start, const sandbox::Layer& outside, crash_model::RecordOptions options,
         bool quiet_outside) override {
         options.before_operation = [this, quiet_outside,
                                     files = std::weak_ptr(base_.outside)](std::uint64_t index) {
@@ -91,8 +92,8 @@ class FuseBackend final : public Backend {
         return code;
     }
 
-    Result<posix::Recording> shut_down(OutsideHistory& outside) override {
-        Result<posix::Recording> recording = mount_.end();
+    Result<crash_model::Recording> shut_down(OutsideHistory& outside) override {
+        Result<crash_model::Recording> recording = mount_.end();
         PROMTACT_TRY_ASSIGN(outside, base_.outside->end());
         return recording;
     }
@@ -105,20 +106,20 @@ class FuseBackend final : public Backend {
     std::chrono::steady_clock::time_point now() const override {
         return base_.outside->now() - stack_delay();
     }
-    posix::Status status() const override { return mount_.status(); }
+    crash_model::Status status() const override { return mount_.status(); }
     std::chrono::nanoseconds stack_delay() const override { return mount_.stack_delay(); }
-    std::set<posix::Difference> differences() const override { return mount_.differences(); }
-    void add(posix::Call call, std::string_view line) override { mount_.add(call, line); }
+    std::set<crash_model::Difference> differences() const override { return mount_.differences(); }
+    void add(crash_model::Call call, std::string_view line) override { mount_.add(call, line); }
     std::string lines() override { return mount_.lines(); }
     bool test_said_done() override { return mount_.test_said_done(); }
 
   private:
     const Plan& plan_;
     netns::Fabric fabric_;
-    posix::Mount mount_;
+    crash_model::Mount mount_;
     BootImage base_;
     UniqueFd files_; // the work directory of its mount namespace
-    std::optional<chaos::Machine> machine_{};
+    std::optional<sandbox::Machine> machine_{};
 };
 
 } // namespace
@@ -135,11 +136,11 @@ Result<std::unique_ptr<Backend>> fuse_backend(const Plan& plan, OutsideLedger& l
             return Error::from_errno(errno, "prepare " + disk.string());
         }
         UniqueFd files(::open(work_directory, O_PATH | O_CLOEXEC));
-        PROMTACT_TRY_ASSIGN(posix::Mount mount, posix::Mount::create(disk));
+        PROMTACT_TRY_ASSIGN(crash_model::Mount mount, crash_model::Mount::create(disk));
         PROMTACT_TRY_ASSIGN(auto base, BootImage::create(plan, ledger));
         return std::unique_ptr<Backend>(std::make_unique<FuseBackend>(
             plan, std::move(fabric), std::move(mount), std::move(base), std::move(files)));
     });
 }
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

@@ -7,11 +7,11 @@
 #include <cstdlib>
 
 #include "backend_internal.hpp"
+#include "machine/check_merge_internal.hpp"
 #include "refusals_internal.hpp"
 #include "workspace_internal.hpp"
-#include "machine/check_merge_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 namespace {
 
 std::vector<std::string> tracing_environment() {
@@ -25,7 +25,7 @@ std::vector<std::string> tracing_environment() {
 
 class PtraceBackend final : public Backend {
   public:
-    PtraceBackend(const Plan& plan, Workspace workspace, posix::TracedDirectory disk)
+    PtraceBackend(const Plan& plan, Workspace workspace, crash_model::TracedDirectory disk)
         : plan_(plan), workspace_(std::move(workspace)), disk_(std::move(disk)) {}
 
     Abilities abilities() const override { return {.parallel = false, .steps_stores = false}; }
@@ -34,7 +34,7 @@ class PtraceBackend final : public Backend {
     Outside* overlay() const override { return nullptr; }
 
     Result<void> boot(
-        posix::Image start, const sandbox::Layer& outside, posix::RecordOptions options,
+        crash_model::Image start, const sandbox::Layer& outside, crash_model::RecordOptions options,
         bool /*quiet_outside*/) override {
         PROMTACT_ASSERT(options.stepped_stores == 0);
         if (std::exchange(wants_repeat_, false)) static_cast<void>(disk_.end());
@@ -69,7 +69,7 @@ class PtraceBackend final : public Backend {
         const bool direct = execution.repeatable && !execution.notes_reads && plan_.share.empty() &&
                             !use_overlay_.contains(role_) && disk_.overlay().is_empty();
         PROMTACT_TRY_ASSIGN(
-            const posix::TracedRun run,
+            const crash_model::TracedRun run,
             disk_.run(options, {execution.notes_reads, !direct}, execution.stop));
         if (run.used_overlay) use_overlay_.insert(role_);
         wants_repeat_ = direct && run.used_overlay;
@@ -97,9 +97,9 @@ class PtraceBackend final : public Backend {
         return run.code;
     }
 
-    Result<posix::Recording> shut_down(OutsideHistory& outside) override {
+    Result<crash_model::Recording> shut_down(OutsideHistory& outside) override {
         PROMTACT_ASSERT(!wants_repeat_);
-        Result<posix::Recording> recording = disk_.end();
+        Result<crash_model::Recording> recording = disk_.end();
         if (!recording && recording.error().code == Errc::unsupported) error_ = recording.error();
         if (error_) return *error_;
         if (const auto error = std::exchange(scan_error_, {})) return *error;
@@ -132,10 +132,10 @@ class PtraceBackend final : public Backend {
     std::chrono::steady_clock::time_point now() const override {
         return std::chrono::steady_clock::now() - stack_delay() - scan_delay_.load();
     }
-    posix::Status status() const override { return disk_.status(); }
+    crash_model::Status status() const override { return disk_.status(); }
     std::chrono::nanoseconds stack_delay() const override { return disk_.stack_delay(); }
-    std::set<posix::Difference> differences() const override { return disk_.differences(); }
-    void add(posix::Call call, std::string_view line) override { disk_.add(call, line); }
+    std::set<crash_model::Difference> differences() const override { return disk_.differences(); }
+    void add(crash_model::Call call, std::string_view line) override { disk_.add(call, line); }
     std::string lines() override { return disk_.lines(); }
     bool test_said_done() override { return disk_.test_said_done(); }
 
@@ -157,11 +157,11 @@ class PtraceBackend final : public Backend {
 
     // No call changes a file meanwhile, so this is one moment.
     void scan() {
-        const posix::PrivateChanges changes = disk_.take_private_changes();
-        if (changes == posix::PrivateChanges::none || scan_error_) return;
+        const crash_model::PrivateChanges changes = disk_.take_private_changes();
+        if (changes == crash_model::PrivateChanges::none || scan_error_) return;
         const auto began = std::chrono::steady_clock::now();
         const auto changed = workspace_.scan(
-            disk_.overlay(), changes == posix::PrivateChanges::by_stores,
+            disk_.overlay(), changes == crash_model::PrivateChanges::by_stores,
             plan_.memory_bytes - std::min(plan_.memory_bytes, history_.layers.bytes()));
         if (!changed) {
             scan_error_ = changed.error();
@@ -174,7 +174,7 @@ class PtraceBackend final : public Backend {
 
     const Plan& plan_;
     Workspace workspace_;
-    posix::TracedDirectory disk_;
+    crash_model::TracedDirectory disk_;
     const std::vector<std::string> environment_ = tracing_environment();
     Refusals refusals_{};
     std::optional<Error> error_{}; // leaves the whole search without a verdict
@@ -203,9 +203,9 @@ Result<std::unique_ptr<Backend>> ptrace_backend(const Plan& plan) {
         if (!missing) shared.push_back(real);
     }
     PROMTACT_TRY_ASSIGN(Workspace workspace, Workspace::create());
-    PROMTACT_TRY_ASSIGN(auto disk, posix::TracedDirectory::create(workspace.path(), shared));
+    PROMTACT_TRY_ASSIGN(auto disk, crash_model::TracedDirectory::create(workspace.path(), shared));
     return std::unique_ptr<Backend>(
         std::make_unique<PtraceBackend>(plan, std::move(workspace), std::move(disk)));
 }
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

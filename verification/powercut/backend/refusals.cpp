@@ -7,10 +7,10 @@
 
 #include "refusals_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 namespace {
 
-Error error_for(const posix::RefusedCall& call) {
+Error error_for(const crash_model::RefusedCall& call) {
     return {
         Errc::unsupported, 0,
         "the ptrace recorder refused " + call.what + ", so the program was not tested; " +
@@ -19,10 +19,10 @@ Error error_for(const posix::RefusedCall& call) {
 
 } // namespace
 
-Result<void> Refusals::note(const std::vector<posix::RefusedCall>& calls, bool succeeded) {
+Result<void> Refusals::note(const std::vector<crash_model::RefusedCall>& calls, bool succeeded) {
     Result<void> result;
-    for (const posix::RefusedCall& call : calls) {
-        const std::string key = posix::path_pattern(call.what);
+    for (const crash_model::RefusedCall& call : calls) {
+        const std::string key = crash_model::path_pattern(call.what);
         Entry& entry = entries_.try_emplace(key, Entry{call}).first->second;
         if (loaded_.contains(key)) entry.shown = Shown::harmless;
         if (succeeded && !call.decisive) entry.shown = std::max(entry.shown, Shown::tolerated);
@@ -64,4 +64,4 @@ Result<std::string> Refusals::conclude() const {
     return more == 0 ? text : text + "\n  and " + std::to_string(more) + " more";
 }
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

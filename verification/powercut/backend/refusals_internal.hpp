@@ -9,14 +9,14 @@
 
 #include "crash_model/ptrace/traced_directory_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 
 /// The calls that the ptrace recorder has refused in one search.
 class Refusals {
   public:
     /// A command has met these. Errors: unsupported, if it has failed, and no command has yet
     /// succeeded despite one of them
-    Result<void> note(const std::vector<posix::RefusedCall>& calls, bool succeeded);
+    Result<void> note(const std::vector<crash_model::RefusedCall>& calls, bool succeeded);
     /// A check has accepted what the program acknowledged.
     void note_accepted();
     /// Returns a warning, which may be empty. Errors: unsupported, unless each refusal was followed
@@ -29,7 +29,7 @@ class Refusals {
   private:
     enum class Shown : std::uint8_t { nothing, tolerated, harmless };
     struct Entry {
-        posix::RefusedCall call{};
+        crash_model::RefusedCall call{};
         Shown shown = Shown::nothing;
     };
 
@@ -37,4 +37,4 @@ class Refusals {
     std::set<std::string> loaded_{};
 };
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

@@ -18,10 +18,10 @@
 #include "crash_model/ptrace/real_tree_internal.hpp"
 #include "workspace_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 namespace {
 
-using posix::traced::remove_tree;
+using crash_model::traced::remove_tree;
 
 std::string inherited(const char* name) {
     const char* value = std::getenv(name);
@@ -32,7 +32,7 @@ std::string content_of(const std::string& path, const struct stat& status) {
     std::error_code ignored;
     if (S_ISLNK(status.st_mode)) return std::filesystem::read_symlink(path, ignored);
     std::string bytes(static_cast<std::size_t>(status.st_size), '\0');
-    const UniqueFd file = posix::traced::open_anyway(path.c_str(), O_RDONLY | O_NOFOLLOW);
+    const UniqueFd file = crash_model::traced::open_anyway(path.c_str(), O_RDONLY | O_NOFOLLOW);
     const ssize_t got = ::read(file.get(), bytes.data(), bytes.size());
     bytes.resize(got < 0 ? 0 : static_cast<std::size_t>(got));
     return bytes;
@@ -86,7 +86,7 @@ Result<Workspace> Workspace::create() {
     return Error{Errc::busy, 0, "no directory for the run is free in " + parent.string()};
 }
 
-Result<void> Workspace::show(const sandbox::Layer& layer, posix::traced::Overlay& overlay) {
+Result<void> Workspace::show(const sandbox::Layer& layer, crash_model::traced::Overlay& overlay) {
     if (fresh_ && layer == layer_) return {};
     PROMTACT_TRY(overlay.clear());
     const auto is_hosts_directory = [&](const std::string& path) {
@@ -110,7 +110,7 @@ Result<void> Workspace::show(const sandbox::Layer& layer, posix::traced::Overlay
         const auto known = extended_.find({path, file.modified_ns});
         if (known != extended_.end() &&
             (known->second.size() > 1 ||
-             !posix::traced::set_extended(real, *known->second.begin())))
+             !crash_model::traced::set_extended(real, *known->second.begin())))
             overlay.doubt_extended(real);
         return {};
     };
@@ -132,7 +132,7 @@ Result<void> Workspace::show(const sandbox::Layer& layer, posix::traced::Overlay
 
 // Layers have no room for these, so they are known by their file's path and modification time.
 void Workspace::note_extended(const std::string& real, const Version& version) {
-    posix::traced::Extended now = posix::traced::extended_of(real);
+    crash_model::traced::Extended now = crash_model::traced::extended_of(real);
     if (!extended_.contains(version)) {
         if (now.empty()) return;
         const auto old = layer_.find(version.first);
@@ -144,9 +144,9 @@ void Workspace::note_extended(const std::string& real, const Version& version) {
 
 Result<void> Workspace::read(
     const std::string& real, const std::string& key, sandbox::Layer& found,
-    std::uint64_t& bytes_left, const posix::traced::Overlay& overlay) {
+    std::uint64_t& bytes_left, const crash_model::traced::Overlay& overlay) {
     const struct stat status = sandbox::link_status(real);
-    const posix::Attributes own = posix::traced::attributes_of(status);
+    const crash_model::Attributes own = crash_model::traced::attributes_of(status);
     if (own.mode == 0) return {};
     sandbox::LayerFile& file = found[key] = {own.mode, own.uid, own.gid};
     if (S_ISREG(own.mode)) file.modified_ns = sandbox::nanoseconds_of(status.st_mtim);
@@ -176,7 +176,7 @@ Result<void> Workspace::read(
 }
 
 Result<std::vector<std::string>>
-Workspace::scan(posix::traced::Overlay& overlay, bool thorough, std::uint64_t bytes_max) {
+Workspace::scan(crash_model::traced::Overlay& overlay, bool thorough, std::uint64_t bytes_max) {
     constexpr std::chrono::milliseconds tick_max(20); // of the clock that gives files their times
     const std::chrono::nanoseconds began = std::chrono::system_clock::now().time_since_epoch();
     fresh_ = false;
@@ -203,4 +203,4 @@ Workspace::scan(posix::traced::Overlay& overlay, bool thorough, std::uint64_t by
     return changed;
 }
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

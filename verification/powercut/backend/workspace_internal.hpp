@@ -9,7 +9,7 @@
 
 #include "crash_model/ptrace/overlay_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 
 /// Used by one thread at a time. Layers are those of the FUSE recorder, so a saved failure suits
 /// both.
@@ -24,11 +24,11 @@ class Workspace {
 
     [[nodiscard]] const std::string& path() const noexcept { return path_; }
     /// Errors: unsupported for a file that the overlay cannot have; by errno
-    Result<void> show(const sandbox::Layer& layer, posix::traced::Overlay& overlay);
+    Result<void> show(const sandbox::Layer& layer, crash_model::traced::Overlay& overlay);
     /// Updates layer(), and returns the paths that have changed. Unless `thorough`, it trusts the
     /// times of files. Errors: out_of_range beyond `bytes_max`
     Result<std::vector<std::string>>
-    scan(posix::traced::Overlay& overlay, bool thorough, std::uint64_t bytes_max);
+    scan(crash_model::traced::Overlay& overlay, bool thorough, std::uint64_t bytes_max);
     [[nodiscard]] const sandbox::Layer& layer() const noexcept { return layer_; }
 
   private:
@@ -38,14 +38,14 @@ class Workspace {
     void note_extended(const std::string& real, const Version& version);
     Result<void> read(
         const std::string& real, const std::string& key, sandbox::Layer& found,
-        std::uint64_t& bytes_left, const posix::traced::Overlay& overlay);
+        std::uint64_t& bytes_left, const crash_model::traced::Overlay& overlay);
 
     std::string path_;
     UniqueFd lock_;
     sandbox::Layer layer_{};
-    std::map<Version, std::set<posix::traced::Extended>> extended_{}; // all that each has had
+    std::map<Version, std::set<crash_model::traced::Extended>> extended_{}; // all that each has had
     bool fresh_ = false;          // nothing has changed since show()
     std::int64_t settled_ns_ = 0; // layer_ has every file that last changed before this time
 };
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

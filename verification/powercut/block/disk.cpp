@@ -20,7 +20,7 @@
 #include "disk_internal.hpp"
 #include "media_internal.hpp"
 
-namespace promtact::powercut {
+namespace promtact::block {
 namespace {
 
 // The mount is attached nowhere, so no other process can reach it and nothing has to unmount it.
@@ -157,4 +157,4 @@ Result<void> Disk::save_image(const std::filesystem::path& path, Order::Kind whi
     return {};
 }
 
-} // namespace promtact::powercut
+} // namespace promtact::block

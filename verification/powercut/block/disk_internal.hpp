@@ -9,13 +9,13 @@
 #include <optional>
 #include <span>
 
-#include <promtact/base/storage/loop_device.hpp>
 #include <promtact/base/os/process.hpp>
+#include <promtact/base/storage/loop_device.hpp>
 #include <promtact/block/volume.hpp>
 
 #include "server_internal.hpp"
 
-namespace promtact::powercut {
+namespace promtact::block {
 
 /// The mount namespace that isolate_mounts() left. No volume is mounted in it.
 int outer_mounts();
@@ -52,4 +52,4 @@ class Disk {
     std::uint64_t memory_max_bytes_ = 0;
 };
 
-} // namespace promtact::powercut
+} // namespace promtact::block

@@ -14,7 +14,7 @@
 
 #include "file_tree_internal.hpp"
 
-namespace promtact::powercut {
+namespace promtact::block {
 namespace {
 
 // Escapes C0, DEL, C1 in UTF-8, and the characters that would make the result ambiguous.
@@ -138,4 +138,4 @@ changed_paths(const FileTree& before, const std::filesystem::path& root) {
     return std::move(comparison.paths);
 }
 
-} // namespace promtact::powercut
+} // namespace promtact::block

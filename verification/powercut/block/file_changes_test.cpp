@@ -11,7 +11,7 @@
 
 #include "temporary_directory.hpp"
 
-namespace promtact::powercut {
+namespace promtact::block {
 namespace file_changes_test {
 
 namespace fs = std::filesystem;
@@ -102,4 +102,4 @@ TEST_F(PowercutChanges, ReadsNeitherUnchangedFilesNorAllOfAnUncachedOne) {
 }
 
 } // namespace file_changes_test
-} // namespace promtact::powercut
+} // namespace promtact::block

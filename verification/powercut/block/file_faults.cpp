@@ -16,7 +16,7 @@
 
 #include "volume_internal.hpp"
 
-namespace promtact::powercut {
+namespace promtact::block {
 namespace {
 
 struct Extent {
@@ -99,4 +99,4 @@ Result<std::filesystem::path> Volume::flip_bit(std::uint64_t seed) {
     return Error{Errc::not_found, 0, "find written data below " + data().string()};
 }
 
-} // namespace promtact::powercut
+} // namespace promtact::block

@@ -15,7 +15,7 @@
 
 #include "file_system_internal.hpp"
 
-namespace promtact::powercut {
+namespace promtact::block {
 namespace {
 
 struct Recipe {
@@ -162,4 +162,4 @@ commit_metadata(FileSystem kind, const std::string& device, const std::filesyste
     return Error::from_errno(errno, "commit the journal of " + where.string());
 }
 
-} // namespace promtact::powercut
+} // namespace promtact::block

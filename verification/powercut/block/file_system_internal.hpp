@@ -9,7 +9,7 @@
 
 #include <promtact/block/volume.hpp>
 
-namespace promtact::powercut {
+namespace promtact::block {
 
 Result<void> format_device(FileSystem kind, const std::string& device);
 /// Returns what the tool printed. Errors: corrupt
@@ -21,4 +21,4 @@ mount_device(FileSystem kind, const std::string& device, const std::filesystem::
 Result<void>
 commit_metadata(FileSystem kind, const std::string& device, const std::filesystem::path& where);
 
-} // namespace promtact::powercut
+} // namespace promtact::block

@@ -22,7 +22,7 @@
 
 #include "file_tree_internal.hpp"
 
-namespace promtact::powercut {
+namespace promtact::block {
 namespace {
 
 constexpr std::size_t tree_names_max = 200'000;
@@ -191,4 +191,4 @@ differing_blocks(const FileState& before, const std::filesystem::path& file, std
     return differing;
 }
 
-} // namespace promtact::powercut
+} // namespace promtact::block

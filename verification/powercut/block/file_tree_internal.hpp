@@ -9,7 +9,7 @@
 
 #include <promtact/block/file_changes.hpp>
 
-namespace promtact::powercut {
+namespace promtact::block {
 
 /// The paths of each identity. Hard links have several.
 using PathIndex = std::multimap<std::string, std::string>;
@@ -29,4 +29,4 @@ struct Difference {
 Difference
 differing_blocks(const FileState& before, const std::filesystem::path& file, std::uint64_t size);
 
-} // namespace promtact::powercut
+} // namespace promtact::block

@@ -18,7 +18,7 @@
 #include "file_tree_internal.hpp"
 #include "volume_internal.hpp"
 
-namespace promtact::powercut {
+namespace promtact::block {
 namespace {
 
 // As e2fsck prints a name.
@@ -151,4 +151,4 @@ Result<std::uint64_t> Volume::complete_half_done(const FileTree& before) {
     return completion.count();
 }
 
-} // namespace promtact::powercut
+} // namespace promtact::block

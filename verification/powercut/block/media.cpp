@@ -8,7 +8,7 @@
 
 #include "media_internal.hpp"
 
-namespace promtact::powercut {
+namespace promtact::block {
 namespace {
 
 bool all_zero(std::span<const std::byte> bytes) {
@@ -174,4 +174,4 @@ std::uint64_t Media::memory_bytes() const noexcept {
            overhead * (pages_.size() + at_cut_.size() + at_pin_.size() + unflushed_.size());
 }
 
-} // namespace promtact::powercut
+} // namespace promtact::block

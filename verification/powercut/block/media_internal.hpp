@@ -15,7 +15,7 @@
 
 #include <promtact/block/volume.hpp>
 
-namespace promtact::powercut {
+namespace promtact::block {
 
 inline constexpr std::uint64_t page_bytes = 4096;
 
@@ -65,4 +65,4 @@ class Media {
     std::set<std::uint64_t> flipped_{};
 };
 
-} // namespace promtact::powercut
+} // namespace promtact::block

@@ -10,7 +10,7 @@
 
 #include "media_internal.hpp"
 
-namespace promtact::powercut {
+namespace promtact::block {
 namespace media_test {
 
 using Bytes = std::vector<std::byte>;
@@ -141,4 +141,4 @@ TEST(PowercutMedia, AFlippedBitIsReportedUntilItIsOverwritten) {
 }
 
 } // namespace media_test
-} // namespace promtact::powercut
+} // namespace promtact::block

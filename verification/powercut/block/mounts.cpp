@@ -11,7 +11,7 @@
 
 #include "disk_internal.hpp"
 
-namespace promtact::powercut {
+namespace promtact::block {
 namespace {
 
 struct Namespaces {
@@ -76,4 +76,4 @@ int outer_mounts() {
     return namespaces().outer.get();
 }
 
-} // namespace promtact::powercut
+} // namespace promtact::block

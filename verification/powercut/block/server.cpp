@@ -27,7 +27,7 @@
 #include "media_internal.hpp"
 #include "server_internal.hpp"
 
-namespace promtact::powercut {
+namespace promtact::block {
 namespace {
 
 constexpr fuse_ino_t disk_inode = 2;
@@ -268,4 +268,4 @@ void serve_disk(const ServerSetup& setup) {
     }
 }
 
-} // namespace promtact::powercut
+} // namespace promtact::block

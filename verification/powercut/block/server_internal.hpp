@@ -9,7 +9,7 @@
 
 #include <promtact/block/volume.hpp>
 
-namespace promtact::powercut {
+namespace promtact::block {
 
 /// Memory shared by the owner and the server. Setting a switch never blocks.
 struct Panel {
@@ -72,4 +72,4 @@ struct ServerSetup {
 /// directory is the disk.
 [[noreturn]] void serve_disk(const ServerSetup& setup);
 
-} // namespace promtact::powercut
+} // namespace promtact::block

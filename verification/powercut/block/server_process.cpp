@@ -18,7 +18,7 @@
 
 #include "disk_internal.hpp"
 
-namespace promtact::powercut {
+namespace promtact::block {
 namespace {
 
 constexpr const char* server_variable = "PROMTACT_DISK_SERVER";
@@ -75,4 +75,4 @@ Result<process::Process> start_server_process(const ServerSetup& setup, int pane
     return process::Process::start(options);
 }
 
-} // namespace promtact::powercut
+} // namespace promtact::block

@@ -14,7 +14,7 @@
 #include "file_system_internal.hpp"
 #include "volume_internal.hpp"
 
-namespace promtact::powercut {
+namespace promtact::block {
 namespace {
 
 constexpr std::uint64_t size_bytes_min = std::uint64_t{320} << 20; // mkfs.xfs refuses less
@@ -264,4 +264,4 @@ Result<void> Volume::save_pinned_image(const std::filesystem::path& path) {
     return state_->disk.save_image(path, Order::Kind::export_pinned);
 }
 
-} // namespace promtact::powercut
+} // namespace promtact::block

@@ -10,7 +10,7 @@
 
 #include "disk_internal.hpp"
 
-namespace promtact::powercut {
+namespace promtact::block {
 
 struct Volume::State {
     State(Disk made, FileSystem file_system, const std::filesystem::path& where)
@@ -29,4 +29,4 @@ struct Volume::State {
     std::string repair_log{};    // of e2fsck, since the last complete_half_done()
 };
 
-} // namespace promtact::powercut
+} // namespace promtact::block

@@ -24,7 +24,7 @@
 #include "eventually.hpp"
 #include "temporary_directory.hpp"
 
-namespace promtact::powercut {
+namespace promtact::block {
 namespace volume_test {
 
 namespace fs = std::filesystem;
@@ -357,4 +357,4 @@ INSTANTIATE_TEST_SUITE_P(
     });
 
 } // namespace volume_test
-} // namespace promtact::powercut
+} // namespace promtact::block

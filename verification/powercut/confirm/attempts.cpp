@@ -5,27 +5,28 @@
 
 #include "attempts_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 namespace {
 
-using posix::Index;
+using crash_model::Index;
 using WriteBack = Attempt::WriteBack;
 
 // ext4 starts to write a file when it is renamed over another, and does not wait. Whether a commit
 // of the journal overtakes that write is a race, which the commit wins on a slow disk.
-Index rename_of_lost_data(const posix::Model& model, const posix::Crash& crash) {
-    if (model.first_error() < crash.point) return posix::never; // provoke() controls the disk
-    for (const posix::Loss& loss : crash.losses) {
+Index rename_of_lost_data(const crash_model::Model& model, const crash_model::Crash& crash) {
+    if (model.first_error() < crash.point) return crash_model::never; // provoke() controls the disk
+    for (const crash_model::Loss& loss : crash.losses) {
         for (Index index = loss.op + 1; index < crash.point; ++index) {
-            const posix::Op& op = model.op(index);
-            if (op.call == posix::Call::rename && op.inode == model.op(loss.op).inode) return index;
+            const crash_model::Op& op = model.op(index);
+            if (op.call == crash_model::Call::rename && op.inode == model.op(loss.op).inode)
+                return index;
         }
     }
-    return posix::never;
+    return crash_model::never;
 }
 
 // A failed sync may have written its data. A program that takes it for lost is harmed only then.
-bool keeps_failed_sync(const posix::Model& model, const posix::Crash& crash) {
+bool keeps_failed_sync(const crash_model::Model& model, const crash_model::Crash& crash) {
     const Index error = model.first_error();
     return error < crash.point && model.op(error).failed &&
            (crash.losses.empty() || crash.losses[0].op > error);
@@ -33,7 +34,7 @@ bool keeps_failed_sync(const posix::Model& model, const posix::Crash& crash) {
 
 // A shrunk crash is the earliest that fails in the model. ext4 may leave zeros where the model has
 // a short file, and those may pass for valid data until more is acknowledged.
-std::vector<Index> later_points(const posix::Model& model, const posix::Crash& crash) {
+std::vector<Index> later_points(const crash_model::Model& model, const crash_model::Crash& crash) {
     if (crash.losses.empty()) return {};
     Index next_line = crash.point;
     while (next_line < model.size() &&
@@ -41,9 +42,11 @@ std::vector<Index> later_points(const posix::Model& model, const posix::Crash& c
         ++next_line;
     std::vector<Index> later;
     for (const Index point : std::set{next_line, model.size()}) {
-        const bool still_dropped = std::ranges::all_of(crash.losses, [&](const posix::Loss& loss) {
-            return model.facts(loss.op).dropped_at < crash.point && model.pending(loss.op, point);
-        });
+        const bool still_dropped =
+            std::ranges::all_of(crash.losses, [&](const crash_model::Loss& loss) {
+                return model.facts(loss.op).dropped_at < crash.point &&
+                       model.pending(loss.op, point);
+            });
         if (point > crash.point && still_dropped) later.push_back(point);
     }
     return later;
@@ -52,7 +55,7 @@ std::vector<Index> later_points(const posix::Model& model, const posix::Crash& c
 } // namespace
 
 std::vector<Attempt> write_backs(const Plan& plan, std::uint64_t tears) {
-    using powercut::Keep;
+    using block::Keep;
     std::vector<Attempt> attempts{
         {WriteBack::nothing, false, Keep::nothing},
         {WriteBack::nothing, true},
@@ -67,20 +70,20 @@ std::vector<Attempt> write_backs(const Plan& plan, std::uint64_t tears) {
 }
 
 std::vector<Attempt> confirmation_plan(
-    const Plan& plan, const posix::Model& model, const posix::Crash& crash,
-    powercut::FileSystem kind) {
+    const Plan& plan, const crash_model::Model& model, const crash_model::Crash& crash,
+    block::FileSystem kind) {
     // Only an overwrite can tear within the disk's cache: a new block counts once it is flushed.
-    const bool overwrites = std::ranges::any_of(crash.losses, [&](const posix::Loss& loss) {
-        return model.op(loss.op).call == posix::Call::write && !model.facts(loss.op).resizes;
+    const bool overwrites = std::ranges::any_of(crash.losses, [&](const crash_model::Loss& loss) {
+        return model.op(loss.op).call == crash_model::Call::write && !model.facts(loss.op).resizes;
     });
     std::vector<Attempt> ways = write_backs(plan, overwrites ? 8 : 0);
     if (crash.losses.empty()) ways.resize(1);
     const Index rename = rename_of_lost_data(model, crash);
-    if (kind == powercut::FileSystem::ext4 && rename != posix::never)
+    if (kind == block::FileSystem::ext4 && rename != crash_model::never)
         ways.push_back({.commit = true, .delayed = rename});
     // ext4 logs a file's new size when write-back starts, so a commit can overtake that write too.
-    const auto zeros = std::ranges::find_if(crash.losses, &posix::Loss::size_kept);
-    if (kind == powercut::FileSystem::ext4 && zeros != crash.losses.end() &&
+    const auto zeros = std::ranges::find_if(crash.losses, &crash_model::Loss::size_kept);
+    if (kind == block::FileSystem::ext4 && zeros != crash.losses.end() &&
         model.facts(zeros->op).resizes && model.first_error() >= crash.point) {
         ways.push_back(
             {.write_back = WriteBack::what_is_kept, .commit = true, .in_flight = zeros->op});
@@ -100,4 +103,4 @@ std::vector<Attempt> confirmation_plan(
     return all;
 }
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

@@ -6,10 +6,10 @@
 
 #include <vector>
 
-#include <promtact/powercut/plan.hpp>
 #include <promtact/crash_model/model.hpp>
+#include <promtact/powercut/plan.hpp>
 
-namespace promtact::durability {
+namespace promtact::powercut {
 
 struct Attempt {
     enum class WriteBack : std::uint8_t { nothing, what_is_kept, other_files, everything };
@@ -18,19 +18,21 @@ struct Attempt {
     enum class Provoke : std::uint8_t { nothing, call, flush };
     WriteBack write_back = WriteBack::nothing;
     bool commit = false;
-    powercut::Keep keep = powercut::Keep::everything;
+    block::Keep keep = block::Keep::everything;
     std::uint64_t seed = 0;
-    posix::Index delayed = posix::never;   // the disk delays the writes that this operation starts
-    posix::Index in_flight = posix::never; // the commit overtakes the write-back of this write
+    crash_model::Index delayed =
+        crash_model::never; // the disk delays the writes that this operation starts
+    crash_model::Index in_flight =
+        crash_model::never; // the commit overtakes the write-back of this write
     Provoke provoke = Provoke::nothing;
-    posix::Index point = 0; // of the cut
+    crash_model::Index point = 0; // of the cut
 };
 
 /// Each choice of write-back and commit, and then `tears` cuts within the disk's cache.
 std::vector<Attempt> write_backs(const Plan& plan, std::uint64_t tears);
 /// Every attempt that may bring this crash about, the plainest first.
 std::vector<Attempt> confirmation_plan(
-    const Plan& plan, const posix::Model& model, const posix::Crash& crash,
-    powercut::FileSystem kind);
+    const Plan& plan, const crash_model::Model& model, const crash_model::Crash& crash,
+    block::FileSystem kind);
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

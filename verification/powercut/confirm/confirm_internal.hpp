@@ -13,21 +13,21 @@
 #include "attempts_internal.hpp"
 #include "trial/subject_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 
 /// A real cut that the program did not survive. The rig still has the disk as that cut left it.
 struct RealFailure {
     Rig rig;
     Failure cut{};
     Outcome outcome{};
-    posix::Crash observed{}; // what the disk had lost, before any program ran on it
+    crash_model::Crash observed{}; // what the disk had lost, before any program ran on it
     bool by_program = false; // the program itself met an I/O error there, rather than a replay
 };
 
 /// One replay at a time, on the thread that called prepare_work_directory().
 class Confirmer {
   public:
-    Confirmer(const Subject& subject, const RunOptions& options, powercut::FileSystem kind)
+    Confirmer(const Subject& subject, const RunOptions& options, block::FileSystem kind)
         : subject_(subject), options_(options), kind_(kind) {}
 
     /// False if this file system cannot be made to return the error that led to the failure.
@@ -37,7 +37,7 @@ class Confirmer {
     /// shows the cause. The first failure that shows something else goes to `other`, which must not
     /// keep its rig. Errors: refused if the program fails with nothing lost.
     Result<std::optional<RealFailure>> confirm(
-        const FailingState& failing, const posix::Cause& cause,
+        const FailingState& failing, const crash_model::Cause& cause,
         const std::function<void(RealFailure&)>& other);
     /// The replays of confirm() that missed the cause, or the earlier crash that it needs.
     [[nodiscard]] std::uint64_t tries() const { return tries_; }
@@ -49,22 +49,23 @@ class Confirmer {
 
   private:
     Result<RealFailure>
-    cut(const Scenario& scenario, const posix::Crash& crash, const Attempt& attempt);
+    cut(const Scenario& scenario, const crash_model::Crash& crash, const Attempt& attempt);
     Result<std::optional<RealFailure>> try_attempt(
-        const FailingState& failing, const Attempt& attempt, const posix::Cause* cause = nullptr);
-    Result<void> run_control(const FailingState& failing, posix::Index point);
-    Result<bool> reaches(const Scenario& scenario, const posix::Crash& crash);
+        const FailingState& failing, const Attempt& attempt,
+        const crash_model::Cause* cause = nullptr);
+    Result<void> run_control(const FailingState& failing, crash_model::Index point);
+    Result<bool> reaches(const Scenario& scenario, const crash_model::Crash& crash);
     Result<Outcome> test(Rig& rig, const FailingState& failing);
     /// Runs the program itself into the failing state's I/O error. False if that leaves the
     /// question to a replay; otherwise `failure` is the answer.
     Result<bool> rerun(
-        const FailingState& failing, const posix::Cause& cause,
+        const FailingState& failing, const crash_model::Cause& cause,
         std::optional<RealFailure>& failure);
 
     const Subject& subject_;
     const RunOptions& options_;
-    powercut::FileSystem kind_;
+    block::FileSystem kind_;
     std::uint64_t tries_ = 0;
 };
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

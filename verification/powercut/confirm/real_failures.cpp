@@ -9,7 +9,7 @@
 #include "real_failures_internal.hpp"
 #include "report/saved_case_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 namespace {
 
 // Replaces an earlier failure, whose cause was milder or not confirmed.
@@ -57,7 +57,7 @@ std::size_t confirmed_causes(const Report& report, Harm harm) {
 
 Result<std::vector<FailingState>> confirm_cause(
     Session& session, const Subject& subject, const FailingState& failing,
-    const posix::Cause& cause, Finding& finding, std::chrono::nanoseconds usual_limit) {
+    const crash_model::Cause& cause, Finding& finding, std::chrono::nanoseconds usual_limit) {
     const Plan& plan = session.plan;
     Report& report = session.report;
     // What a real file system shows is no matter of portability.
@@ -70,13 +70,13 @@ Result<std::vector<FailingState>> confirm_cause(
         if (!report.failure && plan.accept.empty())
             adopt(session, subject, failing, failure, of_cut);
     };
-    for (const powercut::FileSystem kind : plan.posix ? plan.confirm : plan.file_systems) {
+    for (const block::FileSystem kind : plan.posix ? plan.confirm : plan.file_systems) {
         Confirmer confirmer(subject, session.options, kind);
         if (finding.stuck) confirmer.hang_limit = usual_limit + std::chrono::seconds(2);
         if (!confirmer.can_try(failing)) continue;
         const std::string name(to_string(kind));
         session.options.progress(report.causes.size(), "causes; confirming on " + name);
-        const Result<void> host = powercut::check_host(kind);
+        const Result<void> host = block::check_host(kind);
         auto real = host ? confirmer.confirm(failing, cause, other) : host.error();
         if (!real && session.options.interrupted()) return real.error();
         if (!real) {
@@ -103,16 +103,16 @@ Step cut_after_rare_operations(
     const std::function<Step(const FailingState&)>& explain) {
     const Plan& plan = session.plan;
     Report& report = session.report;
-    const std::vector<posix::Index> points = scenario.rare_points(
+    const std::vector<crash_model::Index> points = scenario.rare_points(
         std::max<std::uint64_t>(plan.cuts / 5 / plan.file_systems.size(), 2),
         subject.accepts_unused_disk ? 0 : scenario.first_line());
-    for (const powercut::FileSystem kind : plan.file_systems) {
-        if (kind == powercut::FileSystem::ext4_nojournal) continue;
-        for (const posix::Index point : points) {
+    for (const block::FileSystem kind : plan.file_systems) {
+        if (kind == block::FileSystem::ext4_nojournal) continue;
+        for (const crash_model::Index point : points) {
             if (!scenario.outside.is_sure(point)) continue;
             const FailingState failing{
-                &scenario,
-                posix::crash_of(scenario.model, {point, 0, posix::Variant::everything}, 0)};
+                &scenario, crash_model::crash_of(
+                               scenario.model, {point, 0, crash_model::Variant::everything}, 0)};
             auto cut =
                 Confirmer(subject, session.options, kind).cut_once(failing, report.replayed_cuts++);
             if (!cut && cut.error().code == Errc::refused) { // SIGKILL may be enough
@@ -132,4 +132,4 @@ Step cut_after_rare_operations(
     return {};
 }
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

@@ -6,17 +6,17 @@
 
 #include "sampler_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 namespace {
 
 // Leaves an unused disk, which is a new one if the checker has changed the first.
 Step unused_disk_control(Sampler& sampler) {
     PROMTACT_TRY(sampler.new_disk(sampler.plan.file_systems[0]));
-    const auto before = powercut::list_tree(sampler.volume().data());
+    const auto before = block::list_tree(sampler.volume().data());
     PROMTACT_TRY_ASSIGN(const Outcome outcome, sampler.run_command(Role::control));
     sampler.accepts_unused_disk = !outcome.failed();
     sampler.rig().restore_outside(sampler.rig().outside_at_cut());
-    const auto after = powercut::list_tree(sampler.volume().data());
+    const auto after = block::list_tree(sampler.volume().data());
     const auto same = [](const auto& a, const auto& b) {
         return a.first == b.first && a.second.changed_ns == b.second.changed_ns;
     };
@@ -55,7 +55,7 @@ Step negative_control(Sampler& sampler) {
         PROMTACT_TRY(sampler.new_disk(sampler.plan.file_systems[0]));
     sampler.volume().set({.ignores_flushes = true});
     PROMTACT_TRY(sampler.write_for(sampler.plan.load / 4));
-    PROMTACT_TRY(sampler.volume().power_on(powercut::Keep::nothing, 0));
+    PROMTACT_TRY(sampler.volume().power_on(block::Keep::nothing, 0));
     sampler.rig().reboot();
     PROMTACT_TRY_ASSIGN(const Outcome outcome, sampler.run_command(Role::checker));
     sampler.report.control_caught = outcome.failed();
@@ -75,4 +75,4 @@ Step run_controls(Sampler& sampler, StartCost& first_start) {
     return {};
 }
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

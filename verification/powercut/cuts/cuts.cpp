@@ -11,11 +11,11 @@
 
 #include "sampler_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 namespace {
 
-using powercut::Keep;
-using powercut::Trigger;
+using block::Keep;
+using block::Trigger;
 using std::chrono::nanoseconds;
 using std::chrono::steady_clock;
 
@@ -54,7 +54,7 @@ class Cutter {
     }
 
   private:
-    powercut::Volume& volume() { return sampler_.volume(); }
+    block::Volume& volume() { return sampler_.volume(); }
     std::uint64_t draw(std::uint64_t low, std::uint64_t high) {
         return ChoiceStream(plan_.seed, Purpose::fault, 0).between({++draws_}, low, high);
     }
@@ -94,7 +94,7 @@ class Cutter {
     }
 
     // Aims at one of the requests that the same phase made last time.
-    void arm_within(const powercut::Counters& phase, bool hold) {
+    void arm_within(const block::Counters& phase, bool hold) {
         const bool flush = phase.flushes > 0 && draw(0, 1) == 0;
         const std::uint64_t count =
             std::max<std::uint64_t>(flush ? phase.flushes : phase.writes, 1);
@@ -138,7 +138,7 @@ class Cutter {
     Step cut_write_back() {
         PROMTACT_TRY(sampler_.take_lines_and_kill());
         cut_began_ = steady_clock::now();
-        Result<powercut::FileTree> view = capture();
+        Result<block::FileTree> view = capture();
         volume().arm({Trigger::At::write, draw(1, std::uint64_t{2} << draw(0, 3)), false});
         PROMTACT_TRY(volume().unmount());
         const Moment moment = volume().powered() ? Moment::idle : Moment::write_back;
@@ -224,19 +224,17 @@ class Cutter {
         return check(false);
     }
 
-    Result<powercut::FileTree> capture() {
-        return powercut::capture_tree(volume().data(), durable_);
-    }
-    void note_durable_tree() { durable_ = powercut::list_tree(volume().data()).value_or({}); }
+    Result<block::FileTree> capture() { return block::capture_tree(volume().data(), durable_); }
+    void note_durable_tree() { durable_ = block::list_tree(volume().data()).value_or({}); }
 
-    Step settle(Moment moment, Situation situation, Result<powercut::FileTree> view) {
+    Step settle(Moment moment, Situation situation, Result<block::FileTree> view) {
         const bool unchecked = sampler_.last_cut && !sampler_.last_cut->facts.checked;
         if (unchecked || sampler_.unchecked_cut) PROMTACT_TRY(volume().pin_image(unchecked));
         const std::uint64_t seed = draw(0, UINT64_MAX);
-        Keep keep = powercut::draw_keep(seed);
+        Keep keep = block::draw_keep(seed);
         if (keep == Keep::sectors_512 && plan_.sector_bytes > 512) keep = Keep::sectors_4096;
-        keep = powercut::survivable(sampler_.rig().kind(), keep);
-        PROMTACT_TRY_ASSIGN(const powercut::Cut effect, volume().settle(keep, seed));
+        keep = block::survivable(sampler_.rig().kind(), keep);
+        PROMTACT_TRY_ASSIGN(const block::Cut effect, volume().settle(keep, seed));
         if (moment == Moment::load && effect.inside_flush) moment = Moment::flush;
         const std::string& lines = sampler_.rig().acknowledged;
         const Failure facts{
@@ -265,7 +263,7 @@ class Cutter {
     }
 
     Step mount(bool cut) {
-        const powercut::Counters before = volume().counters();
+        const block::Counters before = volume().counters();
         if (cut) arm_within(mount_, false);
         PROMTACT_TRY(volume().mount());
         sampler_.rig().disarm();
@@ -281,7 +279,7 @@ class Cutter {
     }
 
     Step check(bool cut) {
-        const powercut::Counters before = volume().counters();
+        const block::Counters before = volume().counters();
         if (cut) arm_within(check_, true);
         PROMTACT_TRY(sampler_.check());
         if (volume().powered()) check_ = sampler_.requests_since(before);
@@ -296,11 +294,11 @@ class Cutter {
     std::uint64_t draws_ = 0;
     std::vector<Aim> aims_{};
     bool restart_needs_reboot_ = false;
-    powercut::FileTree durable_{}; // after the last mount
+    block::FileTree durable_{}; // after the last mount
     // The requests that each kind of recovery made last time.
-    powercut::Counters mount_{};
-    powercut::Counters check_{};
-    powercut::Counters restart_{};
+    block::Counters mount_{};
+    block::Counters check_{};
+    block::Counters restart_{};
     steady_clock::time_point cut_began_{};
     std::vector<std::uint64_t> costs_{};
 };
@@ -314,4 +312,4 @@ Step run_cuts(Sampler& sampler, const StartCost& first_start) {
     return ending;
 }
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

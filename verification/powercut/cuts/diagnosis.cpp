@@ -12,7 +12,7 @@
 
 #include "sampler_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 namespace {
 
 Step list_changes(
@@ -78,4 +78,4 @@ void diagnose(Sampler& sampler) {
         failure.harmful_cut = *again ? earlier->facts.cut : failure.cut;
 }
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

@@ -6,10 +6,10 @@
 
 #include <promtact/base/durations.hpp>
 
-#include "sampler_internal.hpp"
 #include "machine/commands_internal.hpp"
+#include "sampler_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 namespace {
 
 constexpr const char* cannot_resume =
@@ -17,8 +17,8 @@ constexpr const char* cannot_resume =
 
 } // namespace
 
-powercut::Counters Sampler::requests_since(const powercut::Counters& before) {
-    const powercut::Counters now = volume().counters();
+block::Counters Sampler::requests_since(const block::Counters& before) {
+    const block::Counters now = volume().counters();
     return {.writes = now.writes - before.writes, .flushes = now.flushes - before.flushes};
 }
 
@@ -42,14 +42,14 @@ void Sampler::close_disk() {
     unchecked_cut.reset();
 }
 
-Step Sampler::open_disk(powercut::FileSystem kind, const std::filesystem::path& image) {
+Step Sampler::open_disk(block::FileSystem kind, const std::filesystem::path& image) {
     close_disk();
     PROMTACT_TRY_ASSIGN(Rig made, Rig::create(plan, session.ledger, kind, image));
     rig_.emplace(std::move(made));
     return {};
 }
 
-Step Sampler::new_disk(powercut::FileSystem kind) {
+Step Sampler::new_disk(block::FileSystem kind) {
     PROMTACT_TRY(open_disk(kind, {}));
     if (!plan.volumes.empty()) PROMTACT_TRY(seed_disk(plan, volume().data()));
     if (plan.setup.empty()) return plan.volumes.empty() ? Step{} : restart_cleanly();
@@ -60,7 +60,7 @@ Step Sampler::new_disk(powercut::FileSystem kind) {
 
 Step Sampler::restart_cleanly() {
     PROMTACT_TRY(volume().unmount());
-    PROMTACT_TRY(volume().power_on(powercut::Keep::everything, 0));
+    PROMTACT_TRY(volume().power_on(block::Keep::everything, 0));
     return rig_->reboot_after_cut();
 }
 
@@ -173,4 +173,4 @@ void Sampler::stop(const Step& ending) {
     if (error != nullptr && error->code == Errc::corrupt && rig_) note_failure("");
 }
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

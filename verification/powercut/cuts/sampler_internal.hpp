@@ -14,27 +14,27 @@
 #include <string>
 #include <string_view>
 
-#include <promtact/powercut/runner.hpp>
 #include <promtact/block/file_changes.hpp>
+#include <promtact/powercut/runner.hpp>
 
 #include "session_internal.hpp"
 #include "trial/trial_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 
 /// The latest thing done to the program on this disk that may explain a failure.
 enum class Suspect : std::uint8_t { none, sigkill, power_cut };
 
 struct CutRecord {
     Failure facts{};
-    Result<powercut::FileTree> view = powercut::FileTree{}; // what the program saw at the cut
+    Result<block::FileTree> view = block::FileTree{}; // what the program saw at the cut
     std::size_t acknowledged_bytes = 0;
     sandbox::Layer outside{};
 };
 
 /// What the writer took from its start to its first line.
 struct StartCost {
-    powercut::Counters requests{};
+    block::Counters requests{};
     std::chrono::nanoseconds time{};
 };
 
@@ -44,15 +44,15 @@ class Sampler {
     explicit Sampler(Session& shared) : session(shared) {}
 
     Rig& rig() { return *rig_; }
-    powercut::Volume& volume() { return rig_->volume(); }
+    block::Volume& volume() { return rig_->volume(); }
     Writer& writer() { return *writer_; }
     /// True once waiting for a command has become pointless.
     bool over() { return !volume().powered() || options.interrupted(); }
-    powercut::Counters requests_since(const powercut::Counters& before);
+    block::Counters requests_since(const block::Counters& before);
 
     /// Replaces the disk with a saved one, or with a new one that the setup has prepared.
-    Step open_disk(powercut::FileSystem kind, const std::filesystem::path& image);
-    Step new_disk(powercut::FileSystem kind);
+    Step open_disk(block::FileSystem kind, const std::filesystem::path& image);
+    Step new_disk(block::FileSystem kind);
     void close_disk();
     /// Reboots and loses nothing.
     Step restart_cleanly();
@@ -100,7 +100,7 @@ class Sampler {
 
     std::optional<Rig> rig_{};
     std::optional<Writer> writer_{};
-    powercut::Counters requests_at_launch_{};
+    block::Counters requests_at_launch_{};
     std::chrono::steady_clock::time_point launched_{};
 };
 
@@ -113,4 +113,4 @@ Step run_cuts(Sampler& sampler, const StartCost& first_start);
 /// Replaces the sampler's disk.
 void diagnose(Sampler& sampler);
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

@@ -16,7 +16,7 @@
 
 #include "accepted_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 namespace {
 
 struct LimitWord {
@@ -133,7 +133,7 @@ std::string as_one_word(std::string text) {
 }
 
 std::string Signature::line() const {
-    return line(posix::path_pattern(as_one_word(file)));
+    return line(crash_model::path_pattern(as_one_word(file)));
 }
 
 std::string Signature::line(const std::string& pattern) const {
@@ -224,4 +224,4 @@ void AcceptedCauses::report_stale(Report& report) const {
     }
 }
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

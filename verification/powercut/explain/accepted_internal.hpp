@@ -12,7 +12,7 @@
 
 #include <promtact/powercut/runner.hpp>
 
-namespace promtact::durability {
+namespace promtact::powercut {
 
 /// Circumstances that make a cause milder or rarer than its line would say, as a set of bits.
 using Limits = unsigned;
@@ -88,4 +88,4 @@ class AcceptedCauses {
     std::map<std::string, Signature> unmatched_{}; // by line
 };
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

@@ -13,7 +13,7 @@
 #include "baseline_internal.hpp"
 #include "findings_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 namespace {
 
 constexpr std::size_t shard_digits = 2;
@@ -54,15 +54,15 @@ std::filesystem::path behind_links(const std::filesystem::path& path) {
 
 } // namespace
 
-void GeneratedNames::add_run(const posix::Model& model) {
+void GeneratedNames::add_run(const crash_model::Model& model) {
     model.recording().start.tree.walk(
-        [this](const std::string&, posix::Inode, std::string_view name, posix::Inode) {
+        [this](const std::string&, crash_model::Inode, std::string_view name, crash_model::Inode) {
             existing_.emplace(name);
         });
     std::set<std::pair<std::uint64_t, std::string>> names;
-    for (posix::Index index = 0; index < model.size(); ++index) {
-        const posix::Op& op = model.op(index);
-        if (!op.changes_names() || op.call == posix::Call::unlink) continue;
+    for (crash_model::Index index = 0; index < model.size(); ++index) {
+        const crash_model::Op& op = model.op(index);
+        if (!op.changes_names() || op.call == crash_model::Call::unlink) continue;
         const std::filesystem::path path = model.path(model.facts(index).path);
         const std::string name = path.filename();
         if (leading_hex_digits(name) >= hash_digits_min && is_shard(path.parent_path().filename()))
@@ -72,7 +72,7 @@ void GeneratedNames::add_run(const posix::Model& model) {
 }
 
 std::string GeneratedNames::pattern_of_name(const std::string& name) const {
-    std::string pattern = posix::path_pattern(as_one_word(name));
+    std::string pattern = crash_model::path_pattern(as_one_word(name));
     if (existing_.contains(name)) return pattern;
     std::size_t longest = 0;
     for (const auto& [origin, runs] : created_) {
@@ -80,7 +80,7 @@ std::string GeneratedNames::pattern_of_name(const std::string& name) const {
         std::vector<std::string> drawn;
         for (const auto& [one, count] : runs) {
             if (count == 1) drawn.push_back(one);
-            if (count > 1 && one == name) return posix::path_pattern(as_one_word(name));
+            if (count > 1 && one == name) return crash_model::path_pattern(as_one_word(name));
         }
         if (drawn.size() < 3) continue; // two often share a letter by chance
         const auto [start, end] = fixed_ends(drawn);
@@ -176,4 +176,4 @@ Result<void> add_entries(
     return {};
 }
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

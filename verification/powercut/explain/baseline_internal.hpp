@@ -14,13 +14,13 @@
 
 #include "accepted_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 
 /// Learns from several runs of a program which of its file names are generated. Their spelling is
 /// not enough: mkstemp() may draw a plain word, and git's objects/db is the start of a hash.
 class GeneratedNames {
   public:
-    void add_run(const posix::Model& model);
+    void add_run(const crash_model::Model& model);
     /// For an entry's file.
     [[nodiscard]] std::string pattern_of(const std::string& path) const;
 
@@ -43,4 +43,4 @@ Result<void> check_baseline(const std::filesystem::path& path);
 Result<void> add_entries(
     const std::filesystem::path& path, const std::vector<std::string>& entries, bool complete);
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

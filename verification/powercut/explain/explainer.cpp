@@ -9,39 +9,41 @@
 #include "confirm/real_failures_internal.hpp"
 #include "explainer_internal.hpp"
 #include "findings_internal.hpp"
+#include "report/saved_case_internal.hpp"
 #include "source_internal.hpp"
 #include "stray_line_internal.hpp"
-#include "report/saved_case_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 namespace {
 
-using posix::CauseKind;
+using crash_model::CauseKind;
 
 Observation another_hang() {
     return {Seen::hung, "another check may hang; --keep-going waits for it"};
 }
 
-bool drops_data(const posix::Cause& cause) {
+bool drops_data(const crash_model::Cause& cause) {
     return cause.kind == CauseKind::failed_sync || cause.kind == CauseKind::trusted_cache;
 }
 
-bool has_data(const posix::Tree& tree) {
+bool has_data(const crash_model::Tree& tree) {
     bool found = false;
-    tree.walk([&](const std::string& path, posix::Inode, std::string_view, posix::Inode inode) {
+    tree.walk([&](const std::string& path, crash_model::Inode, std::string_view,
+                  crash_model::Inode inode) {
         found = found || (path.starts_with("data/") && tree[inode].content.size() > 0);
     });
     return found;
 }
 
 // Whether a window that opens before the first line is still open at it.
-bool outlasts_first_start(const posix::Model& model, const posix::Cause& cause) {
+bool outlasts_first_start(const crash_model::Model& model, const crash_model::Cause& cause) {
     return cause.kind == CauseKind::not_atomic && model.acknowledged(cause.witness) > 0;
 }
 
 // The point after the last operation of `model` that is like this one, or 0.
-posix::Index after_last_like(const posix::Model& model, const posix::Facts& facts) {
-    posix::Index point = model.size();
+crash_model::Index
+after_last_like(const crash_model::Model& model, const crash_model::Facts& facts) {
+    crash_model::Index point = model.size();
     while (point > 0 && (model.facts(point - 1).shape != facts.shape ||
                          model.facts(point - 1).caller != facts.caller))
         --point;
@@ -55,38 +57,37 @@ bool lacks_stacks(const Scenario& scenario) {
 
 // A command that stops at an error on one file is right about that file. If another is left half
 // changed, the call that began that change is to blame.
-posix::Cause at_unfinished_change(const Scenario& scenario, posix::Cause cause) {
-    if (scenario.run == 0 && posix::strands_another_file(scenario.model, cause))
+crash_model::Cause at_unfinished_change(const Scenario& scenario, crash_model::Cause cause) {
+    if (scenario.run == 0 && crash_model::strands_another_file(scenario.model, cause))
         cause.culprit = cause.witness;
     return cause;
 }
 
-void raise_impact(Impact& impact, const Subject& subject, const posix::Recording& first) {
+void raise_impact(Impact& impact, const Subject& subject, const crash_model::Recording& first) {
     const OldOrNew& files = *subject.files;
     const std::string wanted = "data/" + subject.watched_file;
-    for (const posix::Tree* tree : {&files.old.tree, &files.fresh.tree}) {
-        tree->walk(
-            [&](const std::string& path, posix::Inode, std::string_view, posix::Inode inode) {
-                if (path != wanted) return;
-                if (files.old.tree.contains(inode) && first.read.contains(inode))
-                    impact.read = true;
-                if (!files.logs.contains(subject.watched_file))
-                    impact.bytes = std::max(impact.bytes, (*tree)[inode].content.size());
-            });
+    for (const crash_model::Tree* tree : {&files.old.tree, &files.fresh.tree}) {
+        tree->walk([&](const std::string& path, crash_model::Inode, std::string_view,
+                       crash_model::Inode inode) {
+            if (path != wanted) return;
+            if (files.old.tree.contains(inode) && first.read.contains(inode)) impact.read = true;
+            if (!files.logs.contains(subject.watched_file))
+                impact.bytes = std::max(impact.bytes, (*tree)[inode].content.size());
+        });
     }
 }
 
 // For each path, a hash of the calls that led to its state, and of which the crash lost.
 std::map<std::string, std::uint64_t> file_histories(const FailingState& failing) {
-    const posix::Model& model = failing.scenario->model;
+    const crash_model::Model& model = failing.scenario->model;
     std::map<std::string, std::uint64_t> histories;
-    for (posix::Index index = 0; index < failing.crash.point; ++index) {
-        const posix::Facts& facts = model.facts(index);
-        const bool moved = model.op(index).call == posix::Call::rename;
+    for (crash_model::Index index = 0; index < failing.crash.point; ++index) {
+        const crash_model::Facts& facts = model.facts(index);
+        const bool moved = model.op(index).call == crash_model::Call::rename;
         const bool lost =
-            std::ranges::binary_search(failing.crash.losses, index, {}, &posix::Loss::op);
+            std::ranges::binary_search(failing.crash.losses, index, {}, &crash_model::Loss::op);
         std::uint64_t& history = histories[model.path(facts.path)];
-        history = posix::mixed(
+        history = crash_model::mixed(
             {history, facts.site, lost, index == model.first_error(),
              moved ? histories[model.path(facts.from_path)] : 0});
     }
@@ -125,7 +126,7 @@ Step Explainer::find_causes(FailingState failing) {
     const std::string& file = subject_.watched_file;
     if (subject_.files && file.empty()) return explain_each_file(failing);
     for (int round = 0; round < causes_max; ++round) {
-        const std::optional<posix::Crash> rest =
+        const std::optional<crash_model::Crash> rest =
             repairs_.apply(*failing.scenario, failing.crash, file);
         if (!rest) return {};
         limit_checks(true);
@@ -141,7 +142,7 @@ Step Explainer::find_causes(FailingState failing) {
                 const Outcome plain, subject_.test(executor_, {failing.scenario, *rest}));
             if (plain.failed()) failing = {failing.scenario, *rest, Check::checker, plain};
         }
-        const posix::Index floor = shrink_floor(failing);
+        const crash_model::Index floor = shrink_floor(failing);
         PROMTACT_TRY(find_cause(failing));
         // The crash may have had a second cause.
         const bool differs =
@@ -180,21 +181,21 @@ bool Explainer::add_to_sample(
     const FailingState& failing, const Outcome& outcome, const std::string& file,
     std::uint64_t history) {
     constexpr std::size_t files_max = 3;
-    const posix::Model& model = failing.scenario->model;
+    const crash_model::Model& model = failing.scenario->model;
     // An error that damages its own file is named through that file, whose history has the error.
-    const posix::Facts& error = model.facts(model.first_error());
+    const crash_model::Facts& error = model.facts(model.first_error());
     const std::uint64_t site = outcome.damaged.contains(model.path(error.path)) ? 0 : error.site;
-    const std::uint64_t circumstances = posix::mixed(
+    const std::uint64_t circumstances = crash_model::mixed(
         {history, site, static_cast<std::uint64_t>(model.op(model.first_error()).attempt),
          static_cast<std::uint64_t>(failing.scenario->hazard_of(failing.crash)),
          model.acknowledged(failing.crash.point)});
-    std::set<std::string>& files = sampled_[{posix::path_pattern(file), circumstances}];
+    std::set<std::string>& files = sampled_[{crash_model::path_pattern(file), circumstances}];
     return files.size() < files_max && files.insert(file).second;
 }
 
 // Whether a known window accounts for the crash. It never excuses the loss of what was promised.
-bool Explainer::is_excused(const Scenario& scenario, const posix::Crash& crash) const {
-    const posix::Model& model = scenario.model;
+bool Explainer::is_excused(const Scenario& scenario, const crash_model::Crash& crash) const {
+    const crash_model::Model& model = scenario.model;
     if (repairs_.in_window(scenario, crash.point, subject_.watched_file)) return true;
     const bool breaks_promise =
         plan_.promise == Promise::durable && !crash.losses.empty() &&
@@ -203,7 +204,7 @@ bool Explainer::is_excused(const Scenario& scenario, const posix::Crash& crash) 
 }
 
 // A loss of acknowledged data must not shrink to a known fault of the first start.
-posix::Index Explainer::shrink_floor(const FailingState& failing) const {
+crash_model::Index Explainer::shrink_floor(const FailingState& failing) const {
     const Scenario& scenario = *failing.scenario;
     const bool needs_line =
         (!subject_.accepts_unused_disk && failing.check == Check::checker) ||
@@ -212,21 +213,22 @@ posix::Index Explainer::shrink_floor(const FailingState& failing) const {
 }
 
 // The failing state gets the shrunk crash.
-Result<posix::Cause> Explainer::shrink(FailingState& failing, bool on_linux, bool avoids_windows) {
+Result<crash_model::Cause>
+Explainer::shrink(FailingState& failing, bool on_linux, bool avoids_windows) {
     constexpr std::uint64_t checks_max = 300;
     const Scenario& scenario = *failing.scenario;
-    const auto state_of = [&](const posix::Crash& crash) {
-        return on_linux ? posix::on_linux(scenario.model, crash) : crash;
+    const auto state_of = [&](const crash_model::Crash& crash) {
+        return on_linux ? crash_model::on_linux(scenario.model, crash) : crash;
     };
     std::optional<Error> error;
     std::uint64_t checks = 0;
-    const posix::Cause cause = posix::shrink(
+    const crash_model::Cause cause = crash_model::shrink(
         scenario.model, failing.crash, shrink_floor(failing),
-        [&](const posix::Crash& tried, posix::Index lines) {
+        [&](const crash_model::Crash& tried, crash_model::Index lines) {
             if (avoids_windows && is_excused(scenario, tried)) return false;
             if (error || ++checks > checks_max) return false;
             limit_checks(true);
-            const posix::Crash crash = state_of(tried);
+            const crash_model::Crash crash = state_of(tried);
             const Result<Checked> checked = subject_.test(
                 executor_, scenario, failing.check, crash,
                 subject_.promised(scenario, crash, lines));
@@ -242,22 +244,22 @@ Result<posix::Cause> Explainer::shrink(FailingState& failing, bool on_linux, boo
 
 // A crash that Linux cannot leave gives way to the closest that it can, if the program fails there
 // too.
-Result<Hazard> Explainer::mildest_hazard(FailingState& failing, posix::Cause& cause) {
+Result<Hazard> Explainer::mildest_hazard(FailingState& failing, crash_model::Cause& cause) {
     const Scenario& scenario = *failing.scenario;
-    const posix::Model& model = scenario.model;
+    const crash_model::Model& model = scenario.model;
     if (failing.crash.losses.empty()) {
         // SIGKILL loses no store to a mapping, however late the recording has it.
-        const posix::Index missing =
+        const crash_model::Index missing =
             cause.kind == CauseKind::not_atomic ? cause.witness : cause.culprit;
-        const bool mapped = missing != posix::never && missing >= failing.crash.point &&
+        const bool mapped = missing != crash_model::never && missing >= failing.crash.point &&
                             model.op(missing).mapped &&
                             model.op(missing).began < failing.crash.point;
         if (!mapped) return scenario.hazard_of(failing.crash);
         session_.evidence.need_store_order.insert(scenario.hazard_of(failing.crash));
         return std::max(scenario.origin_hazard, Hazard::power_cut);
     }
-    FailingState closest{&scenario, posix::on_linux(model, failing.crash), failing.check};
-    const std::vector<posix::Loss>& losses = closest.crash.losses;
+    FailingState closest{&scenario, crash_model::on_linux(model, failing.crash), failing.check};
+    const std::vector<crash_model::Loss>& losses = closest.crash.losses;
     if (!losses.empty() && closest.crash != model.closed(failing.crash)) {
         PROMTACT_TRY_ASSIGN(closest.outcome, subject_.test(executor_, closest));
         if (closest.outcome.failed()) {
@@ -289,7 +291,7 @@ Step Explainer::find_cause(const FailingState& found, bool avoids_windows) {
     for (const bool on_linux : {false, true}) {
         FailingState failing = found;
         const std::uint64_t hasty_before = executor_.hasty_outcomes;
-        PROMTACT_TRY_ASSIGN(posix::Cause cause, shrink(failing, on_linux, avoids_windows));
+        PROMTACT_TRY_ASSIGN(crash_model::Cause cause, shrink(failing, on_linux, avoids_windows));
         PROMTACT_TRY(refuse_stray_line(executor_, subject_, scenario, cause));
         // Only the earlier recording can tell which hazard leaves the files that this one found.
         if (scenario.parent != nullptr && cause.crash.point == 0) {
@@ -302,7 +304,7 @@ Step Explainer::find_cause(const FailingState& found, bool avoids_windows) {
         // We may have ended a run with an error in a window that is there without the error too.
         if (cause.kind == CauseKind::not_atomic && !stranded &&
             scenario.model.first_error() < cause.culprit &&
-            (!subject_.runs_once() || cause.witness != posix::never)) {
+            (!subject_.runs_once() || cause.witness != crash_model::never)) {
             FailingState control{
                 first_,
                 {after_last_like(first_->model, scenario.model.facts(cause.culprit))},
@@ -313,7 +315,7 @@ Step Explainer::find_cause(const FailingState& found, bool avoids_windows) {
             }
         }
         if (!stranded || subject_.runs_once() || !repairs_.in_window(scenario, cause.crash.point))
-            cause = posix::blame_error(scenario.model, found.crash, cause);
+            cause = crash_model::blame_error(scenario.model, found.crash, cause);
         failing.crash.point = cause.crash.point;
         PROMTACT_TRY_ASSIGN(const Hazard hazard, mildest_hazard(failing, cause));
         // Shrinking must not turn a failure on Linux into a matter of portability.
@@ -342,13 +344,13 @@ Step Explainer::find_cause(const FailingState& found, bool avoids_windows) {
 
 // The loss of any operation within a window shrinks to that window. Accepting the window must not
 // hide that the operation is still unsynced at its acknowledgement.
-Step Explainer::look_behind_window(FailingState found, const posix::Cause& window) {
+Step Explainer::look_behind_window(FailingState found, const crash_model::Cause& window) {
     const Scenario& scenario = *found.scenario;
-    const posix::Model& model = scenario.model;
+    const crash_model::Model& model = scenario.model;
     if (plan_.accept.empty() && !plan_.keep_going) return {};
-    std::erase_if(found.crash.losses, [&](const posix::Loss& loss) {
+    std::erase_if(found.crash.losses, [&](const crash_model::Loss& loss) {
         const bool beyond_repair = plan_.promise == Promise::atomic &&
-                                   window.emptied != posix::never &&
+                                   window.emptied != crash_model::never &&
                                    model.op(loss.op).inode == model.op(window.emptied).inode;
         return beyond_repair ||
                model.facts(loss.op).acknowledged == model.acknowledged(found.crash.point);
@@ -360,7 +362,7 @@ Step Explainer::look_behind_window(FailingState found, const posix::Cause& windo
 
 // Whether the line of a listed cause would accept this one. One that no file system has confirmed
 // gives way to an instance under a milder hazard, and gets a second chance with another.
-bool Explainer::is_repeat(Signature signature, const posix::Cause& cause, Finding& finding) {
+bool Explainer::is_repeat(Signature signature, const crash_model::Cause& cause, Finding& finding) {
     auto earlier = report_.causes.end();
     Signature wider = signature;
     for (const Phase phase : {Phase::run, signature.phase}) {
@@ -406,12 +408,12 @@ void Explainer::announce(const Finding& finding) const {
 }
 
 // Completes the finding, and returns its signature.
-Signature
-Explainer::name_cause(const FailingState& failing, const posix::Cause& cause, Finding& finding) {
+Signature Explainer::name_cause(
+    const FailingState& failing, const crash_model::Cause& cause, Finding& finding) {
     const Scenario& scenario = *failing.scenario;
     if (!lacks_stacks(scenario)) find_source(executor_, subject_, scenario, cause, finding);
     Signature signature = signature_of(scenario.model, cause, finding);
-    if (const posix::Cause blamed = at_unfinished_change(scenario, cause);
+    if (const crash_model::Cause blamed = at_unfinished_change(scenario, cause);
         blamed.culprit != cause.culprit) {
         name_call(scenario.model, blamed.culprit, finding);
         finding.stack.clear();
@@ -428,9 +430,9 @@ Explainer::name_cause(const FailingState& failing, const posix::Cause& cause, Fi
 }
 
 Step Explainer::list_cause(
-    const FailingState& failing, const posix::Cause& cause, std::set<Hazard> hazards) {
+    const FailingState& failing, const crash_model::Cause& cause, std::set<Hazard> hazards) {
     const Scenario& scenario = *failing.scenario;
-    const posix::Model& model = scenario.model;
+    const crash_model::Model& model = scenario.model;
     Finding described = describe(failing, cause);
     described.hazards = std::move(hazards);
     const Signature signature = name_cause(failing, cause, described);
@@ -461,7 +463,7 @@ Step Explainer::list_cause(
     const auto save = [&] {
         const bool has_disk = needs_real_failure(plan_) && !finding.confirmed_on.empty();
         if (has_disk || !fails_the_run(plan_, finding) || !finding.directory.empty()) return;
-        const posix::Index point = failing.crash.point;
+        const crash_model::Index point = failing.crash.point;
         ModelTrial trial(executor_, model.image(failing.crash), scenario.outside.layers.at(point));
         finding.directory = save_case(
             session_, trial, subject_.promised(scenario, failing.crash, point), subject_.files);
@@ -492,28 +494,28 @@ Step Explainer::list_cause(
 
 // One unsafe append breaks a program in several ways, which users report as different bugs.
 Step Explainer::try_other_tears(
-    const FailingState& failing, const posix::Cause& cause, Finding& finding) {
-    const posix::Model& model = failing.scenario->model;
-    const bool torn = cause.kind == posix::CauseKind::torn_write ||
-                      cause.kind == posix::CauseKind::size_without_data;
+    const FailingState& failing, const crash_model::Cause& cause, Finding& finding) {
+    const crash_model::Model& model = failing.scenario->model;
+    const bool torn = cause.kind == crash_model::CauseKind::torn_write ||
+                      cause.kind == crash_model::CauseKind::size_without_data;
     if (!torn || finding.stuck || subject_.files || !model.facts(cause.culprit).resizes) return {};
-    const posix::Op& op = model.op(cause.culprit);
-    std::vector<posix::Loss> tears{{.op = cause.culprit, .size_kept = true}};
-    for (std::uint64_t page = op.offset / posix::page_bytes + 1;
-         tears.size() < 4 && page * posix::page_bytes < op.offset + op.length; ++page)
-        tears.push_back({cause.culprit, page * posix::page_bytes});
-    std::set<std::string> outputs{posix::path_pattern(finding.output)};
-    for (const posix::Loss& tear : tears) {
-        const posix::Crash crash{cause.crash.point, {tear}};
+    const crash_model::Op& op = model.op(cause.culprit);
+    std::vector<crash_model::Loss> tears{{.op = cause.culprit, .size_kept = true}};
+    for (std::uint64_t page = op.offset / crash_model::page_bytes + 1;
+         tears.size() < 4 && page * crash_model::page_bytes < op.offset + op.length; ++page)
+        tears.push_back({cause.culprit, page * crash_model::page_bytes});
+    std::set<std::string> outputs{crash_model::path_pattern(finding.output)};
+    for (const crash_model::Loss& tear : tears) {
+        const crash_model::Crash crash{cause.crash.point, {tear}};
         if (crash == cause.crash) continue;
         PROMTACT_TRY_ASSIGN(
             const Outcome outcome,
             subject_.test(executor_, {failing.scenario, crash, failing.check}));
         if (outcome.failed() && !outcome.hasty &&
-            outputs.insert(posix::path_pattern(outcome.output)).second)
-            finding.other_tears.push_back({posix::loss_text(model, tear), outcome.output});
+            outputs.insert(crash_model::path_pattern(outcome.output)).second)
+            finding.other_tears.push_back({crash_model::loss_text(model, tear), outcome.output});
     }
     return {};
 }
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

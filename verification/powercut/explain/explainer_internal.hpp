@@ -12,7 +12,7 @@
 #include "explore/repairs_internal.hpp"
 #include "session_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 
 /// How much a damaged file seems to matter. A command depends on what it reads, while it would
 /// write a pid file or a log again without looking.
@@ -48,18 +48,20 @@ class Explainer {
     bool add_to_sample(
         const FailingState& failing, const Outcome& outcome, const std::string& file,
         std::uint64_t history);
-    [[nodiscard]] bool is_excused(const Scenario& scenario, const posix::Crash& crash) const;
-    Signature name_cause(const FailingState& failing, const posix::Cause& cause, Finding& finding);
-    [[nodiscard]] posix::Index shrink_floor(const FailingState& failing) const;
-    Result<posix::Cause> shrink(FailingState& failing, bool on_linux, bool avoids_windows);
-    Result<Hazard> mildest_hazard(FailingState& failing, posix::Cause& cause);
+    [[nodiscard]] bool is_excused(const Scenario& scenario, const crash_model::Crash& crash) const;
+    Signature
+    name_cause(const FailingState& failing, const crash_model::Cause& cause, Finding& finding);
+    [[nodiscard]] crash_model::Index shrink_floor(const FailingState& failing) const;
+    Result<crash_model::Cause> shrink(FailingState& failing, bool on_linux, bool avoids_windows);
+    Result<Hazard> mildest_hazard(FailingState& failing, crash_model::Cause& cause);
     Step find_cause(const FailingState& found, bool avoids_windows = false);
-    Step look_behind_window(FailingState found, const posix::Cause& window);
+    Step look_behind_window(FailingState found, const crash_model::Cause& window);
     void announce(const Finding& finding) const;
+    Step list_cause(
+        const FailingState& failing, const crash_model::Cause& cause, std::set<Hazard> hazards);
+    bool is_repeat(Signature signature, const crash_model::Cause& cause, Finding& finding);
     Step
-    list_cause(const FailingState& failing, const posix::Cause& cause, std::set<Hazard> hazards);
-    bool is_repeat(Signature signature, const posix::Cause& cause, Finding& finding);
-    Step try_other_tears(const FailingState& failing, const posix::Cause& cause, Finding& finding);
+    try_other_tears(const FailingState& failing, const crash_model::Cause& cause, Finding& finding);
 
     Session& session_;
     const Plan& plan_ = session_.plan;
@@ -79,4 +81,4 @@ class Explainer {
     std::int64_t patience_ = 1;    // doubles each time that happens after a real hang
 };
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

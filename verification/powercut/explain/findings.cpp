@@ -12,28 +12,28 @@
 #include <promtact/crash_model/candidates.hpp>
 
 #include "findings_internal.hpp"
-#include "source_internal.hpp"
 #include "machine/commands_internal.hpp"
+#include "source_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 namespace {
 
-using posix::Index;
+using crash_model::Index;
 
 constexpr std::size_t listed_losses_max = 20;
 
 // The events around the losses and the crash, with a remark in place of each stretch between.
 void add_timeline(
-    const posix::Model& model, const posix::Crash& crash, const posix::Cause* cause,
-    std::vector<Event>& events) {
+    const crash_model::Model& model, const crash_model::Crash& crash,
+    const crash_model::Cause* cause, std::vector<Event>& events) {
     std::set<Index> shown;
     const auto show = [&](Index around, Index before, Index after) {
-        if (around == posix::never) return;
+        if (around == crash_model::never) return;
         for (Index index = around - std::min(around, before); index <= around + after; ++index)
             if (index < model.size()) shown.insert(index);
     };
-    std::map<Index, posix::Loss> losses;
-    for (const posix::Loss& loss : model.closed(crash).losses) {
+    std::map<Index, crash_model::Loss> losses;
+    for (const crash_model::Loss& loss : model.closed(crash).losses) {
         losses[loss.op] = loss;
         if (losses.size() <= listed_losses_max) show(loss.op, 8, 8);
     }
@@ -47,19 +47,19 @@ void add_timeline(
         if (index > next) events.push_back({.call = fmt::format("{} more events", index - next)});
         next = index + 1;
         if (index == crash.point) {
-            const bool cut = cause == nullptr || cause->kind != posix::CauseKind::io_error;
+            const bool cut = cause == nullptr || cause->kind != crash_model::CauseKind::io_error;
             events.push_back(
                 {Event::Role::crash, 0, "", cut ? "the power fails" : "the files are checked"});
         }
         if (index == model.size()) continue;
         Event event{
             index < crash.point ? Event::Role::plain : Event::Role::later, index + 1U,
-            std::string(model.op(index).process), posix::call_text(model, index)};
+            std::string(model.op(index).process), crash_model::call_text(model, index)};
         if (index >= crash.point) {
             event.fate = "would have come next";
         } else if (const auto lost = losses.find(index); lost != losses.end()) {
             event.role = Event::Role::lost;
-            event.fate = posix::loss_text(model, lost->second);
+            event.fate = crash_model::loss_text(model, lost->second);
         } else if (model.op(index).mutates()) {
             event.fate = model.pending(index, crash.point) ? "not synced, but kept" : "durable";
         }
@@ -80,19 +80,20 @@ bool looks_like_scratch(std::string path) {
 
 // For each operation, whether it is worth a warning that it was not synced.
 std::vector<bool>
-lasting_operations(const posix::Model& model, const std::set<posix::Inode>& read) {
-    const posix::Image end = model.image({model.size()});
+lasting_operations(const crash_model::Model& model, const std::set<crash_model::Inode>& read) {
+    const crash_model::Image end = model.image({model.size()});
     std::vector<bool> lasting(model.size());
-    std::set<posix::Inode> deleted;
-    std::set<posix::Inode> renamed;
+    std::set<crash_model::Inode> deleted;
+    std::set<crash_model::Inode> renamed;
     for (Index index = model.size(); index-- > 0;) {
-        const posix::Op& op = model.op(index);
+        const crash_model::Op& op = model.op(index);
         if (!op.mutates()) continue;
-        if (op.call == posix::Call::unlink && end.tree[op.inode].links == 0)
+        if (op.call == crash_model::Call::unlink && end.tree[op.inode].links == 0)
             deleted.insert(op.inode);
         const bool superseded = op.changes_names() && renamed.contains(op.inode);
         if (op.to_directory != 0) renamed.insert(op.inode);
-        if (op.call == posix::Call::unlink || superseded || deleted.contains(op.inode)) continue;
+        if (op.call == crash_model::Call::unlink || superseded || deleted.contains(op.inode))
+            continue;
         lasting[index] =
             read.contains(op.inode) || !looks_like_scratch(std::string(end.tree[op.inode].name));
     }
@@ -101,21 +102,21 @@ lasting_operations(const posix::Model& model, const std::set<posix::Inode>& read
 
 } // namespace
 
-void name_call(const posix::Model& model, Index index, Finding& finding) {
-    finding.call = posix::call_name(model, index);
+void name_call(const crash_model::Model& model, Index index, Finding& finding) {
+    finding.call = crash_model::call_name(model, index);
     finding.file = model.path(model.facts(index).path);
     finding.process = model.op(index).process;
 }
 
-Finding describe(const FailingState& failing, posix::Cause cause) {
+Finding describe(const FailingState& failing, crash_model::Cause cause) {
     const Scenario& scenario = *failing.scenario;
-    const posix::Model& model = scenario.model;
+    const crash_model::Model& model = scenario.model;
     cause.at_exit = scenario.run == 0;
     Finding finding{
         .kind = std::string(to_string(cause.kind)),
         .phase = scenario.phase_at(cause.crash.point),
-        .explanation = posix::explanation(model, cause),
-        .remedy = posix::remedy(model, cause),
+        .explanation = crash_model::explanation(model, cause),
+        .remedy = crash_model::remedy(model, cause),
         .symptom = failing.outcome.symptom,
         .output = failing.outcome.output,
         .stuck = failing.outcome.stuck(),
@@ -123,31 +124,32 @@ Finding describe(const FailingState& failing, posix::Cause cause) {
         .run = scenario.run,
         .acknowledged = count_lines(scenario.lines(cause.crash.point))};
     // The crash is the earliest that fails, so all was well until that acknowledgement.
-    const bool at_line =
-        cause.witness != posix::never && model.op(cause.witness).call == posix::Call::acknowledge;
+    const bool at_line = cause.witness != crash_model::never &&
+                         model.op(cause.witness).call == crash_model::Call::acknowledge;
     finding.harm = at_line ? Harm::lost : Harm::destroyed;
     if (model.first_error() < cause.crash.point) {
-        finding.error = posix::error_name(model.op(model.first_error()));
-        if (cause.kind < posix::CauseKind::failed_sync) {
+        finding.error = crash_model::error_name(model.op(model.first_error()));
+        if (cause.kind < crash_model::CauseKind::failed_sync) {
             finding.explanation.insert(
-                0, "after " + posix::call_text(model, model.first_error()) + ", ");
+                0, "after " + crash_model::call_text(model, model.first_error()) + ", ");
         }
     }
-    if (cause.culprit != posix::never) name_call(model, cause.culprit, finding);
-    const std::vector<posix::Loss> losses = model.closed(cause.crash).losses;
+    if (cause.culprit != crash_model::never) name_call(model, cause.culprit, finding);
+    const std::vector<crash_model::Loss> losses = model.closed(cause.crash).losses;
     for (std::size_t i = 0; i < std::min(losses.size(), listed_losses_max); ++i) {
         finding.lost.push_back(
-            posix::call_text(model, losses[i].op) +
-            (losses[i].whole() ? "" : ": " + posix::loss_text(model, losses[i])));
+            crash_model::call_text(model, losses[i].op) +
+            (losses[i].whole() ? "" : ": " + crash_model::loss_text(model, losses[i])));
     }
     // A store reaches the recording only when its page is written back, which may be later.
-    if (cause.kind == posix::CauseKind::unsynced_data && losses.empty() &&
+    if (cause.kind == crash_model::CauseKind::unsynced_data && losses.empty() &&
         model.op(cause.culprit).mapped)
-        finding.lost.push_back(posix::call_text(model, cause.culprit));
+        finding.lost.push_back(crash_model::call_text(model, cause.culprit));
     if (losses.size() > listed_losses_max)
         finding.lost.push_back(fmt::format("and {} more", losses.size() - listed_losses_max));
     // Only a crash stops the program in a window that it closes by itself.
-    const bool closes = cause.kind == posix::CauseKind::not_atomic && cause.witness != posix::never;
+    const bool closes =
+        cause.kind == crash_model::CauseKind::not_atomic && cause.witness != crash_model::never;
     finding.self_inflicted = !finding.error.empty() && finding.lost.empty() && !closes;
     if (scenario.parent != nullptr) {
         add_timeline(scenario.parent->model, scenario.origin, nullptr, finding.timeline);
@@ -157,36 +159,37 @@ Finding describe(const FailingState& failing, posix::Cause cause) {
     return finding;
 }
 
-Signature
-signature_of(const posix::Model& model, const posix::Cause& cause, const Finding& finding) {
-    using posix::CauseKind;
+Signature signature_of(
+    const crash_model::Model& model, const crash_model::Cause& cause, const Finding& finding) {
+    using crash_model::CauseKind;
     Signature signature{finding.harm, finding.kind, finding.call, finding.file};
     if (finding.phase >= Phase::after_kill && cause.kind < CauseKind::failed_sync)
         signature.phase = finding.phase;
     if (finding.run > 0 && finding.acknowledged == 0) signature.limits |= only_first_start;
     if (finding.phase == Phase::recovery) signature.limits |= only_recovery;
-    if (cause.culprit == posix::never) return signature;
+    if (cause.culprit == crash_model::never) return signature;
     signature.function = source_function(finding);
     if (const std::string script = script_function(finding); !script.empty())
         signature.native_function = std::exchange(signature.function, script);
-    const posix::Op& op = model.op(cause.culprit);
+    const crash_model::Op& op = model.op(cause.culprit);
     if (cause.kind == CauseKind::io_error && op.error == 0) signature.kind = "short_write";
     if (cause.kind == CauseKind::torn_write || cause.kind == CauseKind::size_without_data) {
         const bool size_kept = cause.crash.losses.front().size_kept;
         signature.kind = size_kept ? "torn_write" : "torn_end";
         if (size_kept && model.facts(cause.culprit).resizes) signature.limits |= only_at_end;
     }
-    if (posix::is_late(model, cause)) signature.kind = "not_written";
+    if (crash_model::is_late(model, cause)) signature.kind = "not_written";
     // A temporary file is known by what it becomes. One that does harm under its own name is not
     // temporary, even if it is later rotated or moved away with its directory.
     const bool harms_at_once = finding.harm != Harm::leftover && cause.culprit < cause.crash.point;
     const Index end = harms_at_once ? cause.crash.point : model.size();
     for (Index index = cause.culprit + 1; index < end && op.to_directory == 0; ++index) {
-        const posix::Op& later = model.op(index);
-        if (later.call != posix::Call::rename && later.call != posix::Call::link) continue;
+        const crash_model::Op& later = model.op(index);
+        if (later.call != crash_model::Call::rename && later.call != crash_model::Call::link)
+            continue;
         const std::string& from = model.path(model.facts(index).from_path);
         const bool inside =
-            later.call == posix::Call::rename && finding.file.starts_with(from + "/");
+            later.call == crash_model::Call::rename && finding.file.starts_with(from + "/");
         if (later.inode != op.inode && !inside) continue;
         signature.file =
             model.path(model.facts(index).path) + (inside ? finding.file.substr(from.size()) : "");
@@ -200,7 +203,7 @@ signature_of(const posix::Model& model, const posix::Cause& cause, const Finding
 
 bool is_same_fault(const Finding& one, const Finding& other) {
     if (one.kind != other.kind || one.call != other.call ||
-        posix::path_pattern(one.file) != posix::path_pattern(other.file))
+        crash_model::path_pattern(one.file) != crash_model::path_pattern(other.file))
         return false;
     if (one.stack.empty() || other.stack.empty()) return true; // a recovery may lack its own
     return source_function(one) == source_function(other) &&
@@ -210,30 +213,30 @@ bool is_same_fault(const Finding& one, const Finding& other) {
 std::vector<Finding>
 find_leftovers(const Subject& subject, const Scenario& scenario, AcceptedCauses& accepted) {
     if (subject.files->inputs.empty()) return {};
-    const posix::Model& model = scenario.model;
+    const crash_model::Model& model = scenario.model;
     OldOrNew strict = *subject.files;
     strict.inputs.clear();
-    const auto outcome = [&](const posix::Crash& crash, Index lines) {
-        const posix::Image disk = model.image(crash);
+    const auto outcome = [&](const crash_model::Crash& crash, Index lines) {
+        const crash_model::Image disk = model.image(crash);
         const bool finished = !subject.promised(scenario, crash, lines).empty();
         return subject.files->check(disk.tree, finished).failed()
                    ? Outcome{}
                    : strict.check(disk.tree, finished);
     };
-    const auto fails = [&](const posix::Crash& crash, Index lines) {
+    const auto fails = [&](const crash_model::Crash& crash, Index lines) {
         return outcome(crash, lines).failed();
     };
     std::vector<Finding> leftovers;
-    std::set<posix::Call> found;
+    std::set<crash_model::Call> found;
     for (Index index = 0; index < model.size(); ++index) {
-        const posix::Call call = model.op(index).call;
-        const bool undone = call == posix::Call::unlink && model.pending(index, model.size());
-        if ((call != posix::Call::create && !undone) || found.contains(call)) continue;
-        const posix::Crash crash =
-            undone ? posix::Crash{model.size(), {{index}}} : posix::Crash{index + 1};
+        const crash_model::Call call = model.op(index).call;
+        const bool undone = call == crash_model::Call::unlink && model.pending(index, model.size());
+        if ((call != crash_model::Call::create && !undone) || found.contains(call)) continue;
+        const crash_model::Crash crash =
+            undone ? crash_model::Crash{model.size(), {{index}}} : crash_model::Crash{index + 1};
         if (!fails(crash, crash.point)) continue;
         found.insert(call);
-        const posix::Cause cause = posix::shrink(model, crash, 0, fails);
+        const crash_model::Cause cause = crash_model::shrink(model, crash, 0, fails);
         Finding finding = describe(
             {&scenario, cause.crash, Check::checker, outcome(cause.crash, cause.crash.point)},
             cause);
@@ -247,7 +250,8 @@ find_leftovers(const Subject& subject, const Scenario& scenario, AcceptedCauses&
 }
 
 std::vector<std::string> unsynced_at_acknowledgements(
-    const posix::Model& model, const std::set<posix::Inode>& read, bool only_attributes) {
+    const crash_model::Model& model, const std::set<crash_model::Inode>& read,
+    bool only_attributes) {
     struct Kind {
         std::uint64_t count = 0;
         Index first = 0;
@@ -255,10 +259,11 @@ std::vector<std::string> unsynced_at_acknowledgements(
     const std::vector<bool> lasting = lasting_operations(model, read);
     std::map<std::uint64_t, Kind> kinds;
     for (Index index = 0; index < model.size(); ++index) {
-        const posix::Facts& facts = model.facts(index);
+        const crash_model::Facts& facts = model.facts(index);
         const Index until = std::min(facts.durable_at, model.size());
         if (!lasting[index] || model.acknowledged(until) <= facts.acknowledged) continue;
-        if (model.op(index).call == posix::Call::set_time) continue; // few programs rely on a time
+        if (model.op(index).call == crash_model::Call::set_time)
+            continue; // few programs rely on a time
         if (only_attributes && !model.op(index).changes_attributes()) continue;
         ++kinds.try_emplace(facts.site, Kind{0, index}).first->second.count;
     }
@@ -268,9 +273,9 @@ std::vector<std::string> unsynced_at_acknowledgements(
             std::pair(model.op(kind.first).to_directory != 0, kind.count),
             fmt::format(
                 "{} was not synced at the next acknowledgement{}; if that matters, {}",
-                posix::call_text(model, kind.first),
+                crash_model::call_text(model, kind.first),
                 kind.count > 1 ? fmt::format(", nor were {} like it", kind.count - 1) : "",
-                posix::sync_text(model, kind.first)));
+                crash_model::sync_text(model, kind.first)));
     }
     std::vector<std::string> ordered;
     ordered.reserve(sentences.size());
@@ -279,4 +284,4 @@ std::vector<std::string> unsynced_at_acknowledgements(
     return ordered;
 }
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

@@ -16,15 +16,15 @@
 #include "trial/subject_internal.hpp"
 #include "verdict_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 
 /// `failing` has the shrunk crash, and the outcome of checking it.
-Finding describe(const FailingState& failing, posix::Cause cause);
+Finding describe(const FailingState& failing, crash_model::Cause cause);
 /// Sets the finding's call, file and process to those of the operation.
-void name_call(const posix::Model& model, posix::Index index, Finding& finding);
+void name_call(const crash_model::Model& model, crash_model::Index index, Finding& finding);
 /// `finding` describes the cause.
-Signature
-signature_of(const posix::Model& model, const posix::Cause& cause, const Finding& finding);
+Signature signature_of(
+    const crash_model::Model& model, const crash_model::Cause& cause, const Finding& finding);
 /// Whether both blame the same call in the same way, in whichever phase.
 bool is_same_fault(const Finding& one, const Finding& other);
 /// The first incomplete output and the first undeleted input that a crash can leave, if it loses
@@ -35,7 +35,8 @@ find_leftovers(const Subject& subject, const Scenario& scenario, AcceptedCauses&
 /// the commonest. Left out are deletions, temporary files, and logs unless the checker has `read`
 /// them.
 std::vector<std::string> unsynced_at_acknowledgements(
-    const posix::Model& model, const std::set<posix::Inode>& read, bool only_attributes);
+    const crash_model::Model& model, const std::set<crash_model::Inode>& read,
+    bool only_attributes);
 
 /// "ext4, xfs; not seen on btrfs in 5 tries", or that it is a risk of the model alone.
 std::string confirmation_text(const Finding& finding);
@@ -61,4 +62,4 @@ std::string causes_text(const Report& report, std::uint64_t lines_max);
 void write_hazards(JsonWriter& json, const Report& report);
 void write_search(JsonWriter& json, const Report& report);
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

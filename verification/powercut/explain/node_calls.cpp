@@ -13,10 +13,10 @@
 #include <promtact/base/atomic_file.hpp>
 #include <promtact/base/os/read_file.hpp>
 
-#include "node_calls_internal.hpp"
 #include "machine/commands_internal.hpp"
+#include "node_calls_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 namespace {
 
 // A line of the log has the monotonic time and the call's id. One that starts a call goes on with
@@ -119,8 +119,8 @@ Result<std::string> log_node_calls(const std::filesystem::path& files, const std
         "NODE_OPTIONS=--require {}/node-calls.cjs {}", work, own != nullptr ? own : "");
 }
 
-std::vector<SourceFrame>
-node_frames(const std::filesystem::path& files, const posix::Model& model, posix::Index op) {
+std::vector<SourceFrame> node_frames(
+    const std::filesystem::path& files, const crash_model::Model& model, crash_model::Index op) {
     const auto calls = node_calls_at(
         read_text_file(files / "node-calls", Bytes{256U << 20}).value_or(""),
         model.op(op).called_ns() - wall_minus_monotonic_ns(),
@@ -139,4 +139,4 @@ node_frames(const std::filesystem::path& files, const posix::Model& model, posix
     return frames;
 }
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

@@ -10,10 +10,10 @@
 #include <vector>
 
 #include <promtact/base/result.hpp>
-#include <promtact/powercut/finding.hpp>
 #include <promtact/crash_model/model.hpp>
+#include <promtact/powercut/finding.hpp>
 
-namespace promtact::durability {
+namespace promtact::powercut {
 
 /// Whether the frame is in Node.js itself.
 bool is_in_node(const SourceFrame& frame);
@@ -22,7 +22,7 @@ bool is_in_node(const SourceFrame& frame);
 Result<std::string> log_node_calls(const std::filesystem::path& files, const std::string& work);
 /// The script's frames of the call that was in flight on the operation's file, without a binary.
 /// Empty if calls from several places were.
-std::vector<SourceFrame>
-node_frames(const std::filesystem::path& files, const posix::Model& model, posix::Index op);
+std::vector<SourceFrame> node_frames(
+    const std::filesystem::path& files, const crash_model::Model& model, crash_model::Index op);
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

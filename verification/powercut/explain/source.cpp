@@ -12,35 +12,36 @@
 #include "source_internal.hpp"
 #include "trial/long_run_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 namespace call_source {
 namespace {
 
-posix::Stack stack_of(const posix::Model& model, posix::Index index) {
+crash_model::Stack stack_of(const crash_model::Model& model, crash_model::Index index) {
     const auto& stacks = model.recording().stacks;
     const auto found = stacks.find(model.op(index).caller);
-    return found != stacks.end() ? found->second : posix::Stack{};
+    return found != stacks.end() ? found->second : crash_model::Stack{};
 }
 
 struct SameCall {
-    posix::Model model;
-    posix::Index index = 0;
+    crash_model::Model model;
+    crash_model::Index index = 0;
 };
 
 // Runs the scenario's first command again, without a fault.
 Result<SameCall> repeat_call(
-    Executor& executor, const Subject& subject, const Scenario& scenario, posix::Index culprit) {
+    Executor& executor, const Subject& subject, const Scenario& scenario,
+    crash_model::Index culprit) {
     const Scenario* parent = scenario.parent;
     const bool checks = parent != nullptr && scenario.run == parent->run;
     const bool writes = !checks && !subject.runs_once();
     const std::uint64_t run = !writes ? scenario.run : parent != nullptr ? parent->run + 1 : 1;
     const std::uint64_t lines = scenario.model.acknowledged(culprit);
-    posix::RecordOptions options{
+    crash_model::RecordOptions options{
         .enough_lines = recorded_lines_max, .races = !checks, .stacks = true};
     Enough enough{lines + 2, {}, subject.plan.timeout};
     allow_long_run(scenario, options, enough);
     if (scenario.long_time) {
-        options.wants_stack = [&executor, lines](const posix::Op&) {
+        options.wants_stack = [&executor, lines](const crash_model::Op&) {
             return executor.backend().status().lines + 100 >= lines; // other threads may be early
         };
     }
@@ -51,20 +52,20 @@ Result<SameCall> repeat_call(
     const Result<Outcome> outcome =
         writes ? executor.write(run, scenario.earlier_lines, enough)
                : executor.run(checks ? Role::checker : Role::command, run, scenario.earlier_lines);
-    PROMTACT_TRY_ASSIGN(posix::Recording recording, executor.shut_down());
+    PROMTACT_TRY_ASSIGN(crash_model::Recording recording, executor.shut_down());
     if (!outcome) return outcome.error();
-    posix::Model again(std::move(recording), subject.plan.sector_bytes);
-    const auto kind_of = [](const posix::Model& model, posix::Index index) {
-        const posix::Op& op = model.op(index);
+    crash_model::Model again(std::move(recording), subject.plan.sector_bytes);
+    const auto kind_of = [](const crash_model::Model& model, crash_model::Index index) {
+        const crash_model::Op& op = model.op(index);
         return std::pair(
-            op.call == posix::Call::error ? op.attempt : op.call,
-            posix::path_pattern(model.path(model.facts(index).path)));
+            op.call == crash_model::Call::error ? op.attempt : op.call,
+            crash_model::path_pattern(model.path(model.facts(index).path)));
     };
     const auto kind = kind_of(scenario.model, culprit);
     std::uint64_t earlier = 0;
-    for (posix::Index index = 0; index < culprit; ++index)
+    for (crash_model::Index index = 0; index < culprit; ++index)
         if (kind_of(scenario.model, index) == kind) ++earlier;
-    for (posix::Index index = 0; index < again.size(); ++index) {
+    for (crash_model::Index index = 0; index < again.size(); ++index) {
         if (kind_of(again, index) == kind && earlier-- == 0)
             return SameCall{std::move(again), index};
     }
@@ -93,9 +94,9 @@ bool in_standard_library(const SourceFrame& frame) {
         "runtime.", "runtime/", "syscall.", "internal/", "os.", "io.", "io/", "bufio.", "fmt."};
     const auto holds = [&](auto name) { return frame.file.find(name) != std::string::npos; };
     const auto starts = [&](auto name) { return frame.function.starts_with(name); };
-    return posix::is_runtime_library(frame.binary) || std::ranges::any_of(directories, holds) ||
-           std::ranges::any_of(go_packages, starts) || starts("__interceptor_") ||
-           starts("___interceptor_");
+    return crash_model::is_runtime_library(frame.binary) ||
+           std::ranges::any_of(directories, holds) || std::ranges::any_of(go_packages, starts) ||
+           starts("__interceptor_") || starts("___interceptor_");
 }
 
 // Without the standard library's frames at both ends. A static one shows as frames without lines
@@ -129,9 +130,9 @@ std::vector<SourceFrame> own_frames(std::span<const SourceFrame> stack) {
     return own;
 }
 
-std::string note_for(const posix::Op& op, std::span<const SourceFrame> own) {
+std::string note_for(const crash_model::Op& op, std::span<const SourceFrame> own) {
     if (op.mapped) return "a store to a mapping makes no call";
-    if (op.attempt == posix::Call::read && op.length == 0)
+    if (op.attempt == crash_model::Call::read && op.length == 0)
         return "the file was not read by a read call";
     if (own.empty()) return "the call was asynchronous, or its stack could not be read";
     if (in_standard_library(own[0])) return "the callers of the standard library could not be read";
@@ -158,37 +159,37 @@ void write_frame(JsonWriter& json, const SourceFrame& frame) {
 } // namespace call_source
 
 void find_source(
-    Executor& executor, const Subject& subject, const Scenario& scenario, const posix::Cause& cause,
-    Finding& finding) {
-    if (cause.culprit == posix::never) return;
-    finding.stack_note = posix::why_no_stacks();
+    Executor& executor, const Subject& subject, const Scenario& scenario,
+    const crash_model::Cause& cause, Finding& finding) {
+    if (cause.culprit == crash_model::never) return;
+    finding.stack_note = crash_model::why_no_stacks();
     if (!finding.stack_note.empty()) return;
-    const posix::Op& op = scenario.model.op(cause.culprit);
-    posix::Stack stack = call_source::stack_of(scenario.model, cause.culprit);
+    const crash_model::Op& op = scenario.model.op(cause.culprit);
+    crash_model::Stack stack = call_source::stack_of(scenario.model, cause.culprit);
     const bool skipped =
         scenario.long_time && (scenario.phase == Phase::run || cause.culprit < scenario.first);
     if (stack.empty() && (scenario.phase == Phase::recovery || skipped) && !op.mapped) {
         const auto same = call_source::repeat_call(executor, subject, scenario, cause.culprit);
         if (same) stack = call_source::stack_of(same->model, same->index);
     }
-    for (const posix::SourceLine& one : posix::source_lines(stack))
+    for (const crash_model::SourceLine& one : crash_model::source_lines(stack))
         finding.stack.push_back({one.function, one.file, one.line, one.binary, one.address});
     finding.stack_note = call_source::note_for(op, call_source::own_frames(finding.stack));
 }
 
 void find_node_source(
-    Executor& executor, const Subject& subject, const Scenario& scenario, const posix::Cause& cause,
-    Finding& finding) {
+    Executor& executor, const Subject& subject, const Scenario& scenario,
+    const crash_model::Cause& cause, Finding& finding) {
     // A thread of Node's pool has only libuv's frames if that is a library of its own.
     const bool named = finding.process == "node" || finding.process == "libuv-worker";
     if (!named && std::ranges::none_of(finding.stack, is_in_node)) return;
-    const posix::Model& model = scenario.model;
-    posix::Index culprit = cause.culprit;
+    const crash_model::Model& model = scenario.model;
+    crash_model::Index culprit = cause.culprit;
     // A short write is recorded as the part that was written, and then the errors.
-    const auto is_short = [&](posix::Index index) {
-        return model.op(index).call == posix::Call::error && model.op(index).error == 0;
+    const auto is_short = [&](crash_model::Index index) {
+        return model.op(index).call == crash_model::Call::error && model.op(index).error == 0;
     };
-    if (culprit > 0 && model.op(culprit).call == posix::Call::error && is_short(culprit - 1))
+    if (culprit > 0 && model.op(culprit).call == crash_model::Call::error && is_short(culprit - 1))
         --culprit;
     if (culprit > 0 && is_short(culprit)) --culprit;
     if (scenario.phase >= Phase::after_kill && culprit > scenario.first) return;
@@ -263,4 +264,4 @@ void write_source(JsonWriter& json, const Finding& finding) {
     json.field("stack_note", finding.stack_note);
 }
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

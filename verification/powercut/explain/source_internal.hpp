@@ -12,17 +12,17 @@
 
 #include "trial/subject_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 
 /// Sets the finding's `stack` and `stack_note`. Checks record no stacks, so a recovery is run once
 /// more for them, which replaces the executor's logs.
 void find_source(
-    Executor& executor, const Subject& subject, const Scenario& scenario, const posix::Cause& cause,
-    Finding& finding);
+    Executor& executor, const Subject& subject, const Scenario& scenario,
+    const crash_model::Cause& cause, Finding& finding);
 /// If that stack is in Node.js, runs the program once more and adds the script's frames.
 void find_node_source(
-    Executor& executor, const Subject& subject, const Scenario& scenario, const posix::Cause& cause,
-    Finding& finding);
+    Executor& executor, const Subject& subject, const Scenario& scenario,
+    const crash_model::Cause& cause, Finding& finding);
 
 /// The program's own function that made the call, without parameters. Empty without its source
 /// line.
@@ -34,4 +34,4 @@ std::vector<std::string> source_text(const Finding& finding);
 /// The members `source`, `stack` and `stack_note` of a cause.
 void write_source(JsonWriter& json, const Finding& finding);
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

@@ -10,7 +10,7 @@
 
 #include "stray_line_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 namespace {
 
 // "put 17-a3" becomes "w #-#", like "del 18-b4".
@@ -31,23 +31,24 @@ std::string form_of(std::string_view line) {
 
 Result<void> refuse_stray_line(
     Executor& executor, const Subject& subject, const Scenario& scenario,
-    const posix::Cause& cause) {
-    if (cause.kind != posix::CauseKind::not_written || cause.witness == posix::never ||
+    const crash_model::Cause& cause) {
+    if (cause.kind != crash_model::CauseKind::not_written || cause.witness == crash_model::never ||
         subject.runs_once() || scenario.parent != nullptr || scenario.phase == Phase::after_kill) {
         return {};
     }
-    const posix::Model& model = scenario.model;
+    const crash_model::Model& model = scenario.model;
     const std::string_view line = model.op(cause.witness).data;
     std::map<std::string, std::string> by_form;
-    for (const posix::Op& op : model.recording().ops)
-        if (op.call == posix::Call::acknowledge) by_form[form_of(op.data)].append(op.data) += '\n';
+    for (const crash_model::Op& op : model.recording().ops)
+        if (op.call == crash_model::Call::acknowledge)
+            by_form[form_of(op.data)].append(op.data) += '\n';
     by_form.erase(form_of(line));
     constexpr int forms_max = 3; // the commonest
     for (int tried = 0; tried < forms_max && !by_form.empty(); ++tried) {
         const auto commonest = std::ranges::max_element(
             by_form, {}, [](const auto& form) { return count_lines(form.second); });
         const std::string lines = std::move(by_form.extract(commonest).mapped());
-        const auto check = [&](posix::Index point) {
+        const auto check = [&](crash_model::Index point) {
             return subject.test(executor, scenario, Check::checker, {point}, lines);
         };
         PROMTACT_TRY_ASSIGN(const Checked written, check(model.size()));
@@ -66,4 +67,4 @@ Result<void> refuse_stray_line(
     return {};
 }
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

@@ -8,12 +8,12 @@
 
 #include "trial/subject_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 
 /// For a line that the checker rejects whatever was written. Errors: invalid_argument, quoting it,
 /// if it does not look like the lines that the checker does verify; those of running the checker.
 Result<void> refuse_stray_line(
     Executor& executor, const Subject& subject, const Scenario& scenario,
-    const posix::Cause& cause);
+    const crash_model::Cause& cause);
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

@@ -10,43 +10,44 @@
 
 #include "tasks_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 namespace {
 
 class AccessFaults {
   public:
     // Leaves out the calls before so many lines, and those that were routine by then.
-    void
-    add_calls(const Scenario& base, const posix::Model& survey, std::uint64_t known_lines = 0) {
+    void add_calls(
+        const Scenario& base, const crash_model::Model& survey, std::uint64_t known_lines = 0) {
         std::set<std::pair<std::uint64_t, std::uint64_t>> routine;
-        posix::Index synced_all = survey.size();
-        while (synced_all > 0 && survey.op(synced_all - 1).call != posix::Call::sync_all)
+        crash_model::Index synced_all = survey.size();
+        while (synced_all > 0 && survey.op(synced_all - 1).call != crash_model::Call::sync_all)
             --synced_all;
-        for (const posix::Access& access : survey.recording().accesses) {
+        for (const crash_model::Access& access : survey.recording().accesses) {
             // The write-back that a program leaves to sync() never fails, here as elsewhere.
             if (access.unsynced && access.point < synced_all) continue;
             const std::uint64_t lines = survey.acknowledged(access.point);
             if (lines > 0 && lines < known_lines) routine.emplace(access.caller, access.name);
             if (lines < known_lines || routine.contains({access.caller, access.name})) continue;
-            const bool read = access.call == posix::Call::read;
+            const bool read = access.call == crash_model::Call::read;
             const std::uint64_t starting = lines == 0 ? base.run : 0;
-            const std::uint64_t caller = posix::mixed(
+            const std::uint64_t caller = crash_model::mixed(
                 {static_cast<std::uint64_t>(access.call), access.caller, access.unsynced});
             const std::uint64_t next =
                 access.point < survey.size() ? survey.facts(access.point).site : 0;
             // After a sync, only the handling of the error can do harm.
-            const bool loses = access.call != posix::Call::close || access.unsynced;
+            const bool loses = access.call != crash_model::Call::close || access.unsynced;
             add({&base,
                  {},
                  {{io_error, access.call, access.name, access.skipped, read},
                   access.skipped_on_any_file,
                   access.point}},
                 caller,
-                loses ? posix::mixed({access.name, starting, access.continues, next}) : starting,
-                !loses                             ? unlikely_rank
-                : access.call == posix::Call::open ? 1
-                                                   : 0,
-                access.call != posix::Call::close &&
+                loses ? crash_model::mixed({access.name, starting, access.continues, next})
+                      : starting,
+                !loses                                   ? unlikely_rank
+                : access.call == crash_model::Call::open ? 1
+                                                         : 0,
+                access.call != crash_model::Call::close &&
                         survey.recording().start.tree.contains(access.inode)
                     ? access.inode
                     : 0);
@@ -54,17 +55,20 @@ class AccessFaults {
     }
 
     // Those that are read through a mapping, io_uring or copy_file_range().
-    void add_files(const Scenario& base, const posix::Recording& survey) {
-        std::set<posix::Inode> files = survey.read;
-        for (const posix::Access& access : survey.accesses)
-            if (access.call == posix::Call::read) files.erase(access.inode);
-        for (const posix::Inode inode : files) {
-            const posix::Node& file = survey.start.tree[inode];
-            const std::uint64_t name = posix::name_key(file.name);
+    void add_files(const Scenario& base, const crash_model::Recording& survey) {
+        std::set<crash_model::Inode> files = survey.read;
+        for (const crash_model::Access& access : survey.accesses)
+            if (access.call == crash_model::Call::read) files.erase(access.inode);
+        for (const crash_model::Inode inode : files) {
+            const crash_model::Node& file = survey.start.tree[inode];
+            const std::uint64_t name = crash_model::name_key(file.name);
             if (file.content.size() > 0) {
                 add({&base,
                      {},
-                     {{.kind = io_error, .call = posix::Call::read, .name = name, .inode = inode}}},
+                     {{.kind = io_error,
+                       .call = crash_model::Call::read,
+                       .name = name,
+                       .inode = inode}}},
                     0, name, 0, inode);
             }
         }
@@ -78,7 +82,7 @@ class AccessFaults {
             last.kind = last.key;
             if (last.tasks.size() == 1) continue;
             Group end = last;
-            end.key = end.kind = posix::mixed({last.key, last.total});
+            end.key = end.kind = crash_model::mixed({last.key, last.total});
             end.total = 1;
             end.tasks = {last.tasks.back()};
             ++end.rank;
@@ -90,24 +94,24 @@ class AccessFaults {
     }
 
   private:
-    static constexpr posix::CallFault::Kind io_error = posix::CallFault::Kind::io_error;
+    static constexpr crash_model::CallFault::Kind io_error = crash_model::CallFault::Kind::io_error;
     static constexpr std::uint64_t unlikely_rank = 1000;
 
     // Each `file` that was there at the start gets a group.
     void
     add(const Fault& fault, std::uint64_t caller, std::uint64_t context, std::uint64_t rank,
-        posix::Inode file) {
+        crash_model::Inode file) {
         std::set<std::uint64_t>& known = contexts_[caller];
         known.insert(context);
-        const std::uint64_t kind = posix::mixed({caller, context});
-        const std::uint64_t key = posix::mixed({kind, file});
+        const std::uint64_t kind = crash_model::mixed({caller, context});
+        const std::uint64_t key = crash_model::mixed({kind, file});
         const auto [place, fresh] = places_.try_emplace(key, groups_.size());
         if (!fresh) return add_repeat(groups_[place->second], fault);
         if (file != 0) last_of_kind_[kind] = place->second;
         groups_.push_back(
             {.lane = {Phase::after_io_error, Work::failed_call},
              .key = key,
-             .site = posix::mixed({caller, fault.error.fault.name}),
+             .site = crash_model::mixed({caller, fault.error.fault.name}),
              .kind = kind,
              .rank = rank + known.size() - 1,
              .total = 1,
@@ -136,7 +140,7 @@ Result<std::vector<Group>> access_faults_of(
         if (!wanted || !*base) continue;
         PROMTACT_TRY_ASSIGN(const auto survey, record_fault(executor, subject, first, {&**base}));
         if (!survey) continue;
-        const posix::Model& traced = survey->scenario.model;
+        const crash_model::Model& traced = survey->scenario.model;
         if (2 * traced.acknowledged(traced.size()) <
             (*base)->model.acknowledged((*base)->model.size())) {
             report.warnings.emplace_back(
@@ -154,10 +158,10 @@ Result<std::vector<Group>> later_access_faults_of(
     if (!wants_access_faults(subject.plan, first)) return std::vector<Group>();
     PROMTACT_TRY_ASSIGN(const auto survey, record_fault(executor, subject, first, {&long_run}));
     PROMTACT_ASSERT(survey.has_value());
-    const posix::Model& known = first.scenario->model;
+    const crash_model::Model& known = first.scenario->model;
     AccessFaults faults;
     faults.add_calls(long_run, survey->scenario.model, known.acknowledged(known.size()));
     return std::move(faults).groups();
 }
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

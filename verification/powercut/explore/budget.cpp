@@ -4,7 +4,7 @@
 
 #include "budget_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 namespace {
 
 // A restart also shows which calls of a recovery can fail.
@@ -113,4 +113,4 @@ bool Budget::allows(const Spent& spent, Lane lane, Depth depth) const {
     return (error ? spent.errors : spent.states) < limit;
 }
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

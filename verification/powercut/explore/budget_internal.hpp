@@ -11,7 +11,7 @@
 #include "schedule_internal.hpp"
 #include "verdict_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 
 /// Errors follow most states, so that none is blamed for what a crash alone does.
 enum class Stage : std::uint8_t { states, errors, last_states };
@@ -73,4 +73,4 @@ std::uint64_t state_budget(std::chrono::microseconds check_cpu);
 /// would check as many states as an idle one, but only of the writer's first few lines.
 std::chrono::seconds recording_grace(std::uint64_t load, std::uint64_t cores);
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

@@ -5,16 +5,17 @@
 
 #include "check_digest_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 namespace {
 
 bool sets_times(const Scenario& scenario) {
     return std::ranges::count(
-               scenario.model.recording().ops, posix::Call::set_time, &posix::Op::call) > 0 ||
+               scenario.model.recording().ops, crash_model::Call::set_time,
+               &crash_model::Op::call) > 0 ||
            (scenario.parent != nullptr && sets_times(*scenario.parent));
 }
 
-void add_file(TraceHash& hash, const posix::Node& node) {
+void add_file(TraceHash& hash, const crash_model::Node& node) {
     const auto& [mode, uid, gid, extended] = node.attributes;
     const std::uint64_t size = node.content.size();
     hash.add<4>({mode, uid, gid, size});
@@ -22,7 +23,7 @@ void add_file(TraceHash& hash, const posix::Node& node) {
         hash.add(bytes_of(name));
         hash.add(bytes_of(value));
     }
-    for (const posix::Extent& blocks : node.reserved.extents())
+    for (const crash_model::Extent& blocks : node.reserved.extents())
         hash.add<2>({blocks.offset, blocks.length});
     std::string piece;
     for (std::uint64_t at = 0; at < size; at += piece.size()) {
@@ -43,15 +44,15 @@ std::optional<Digest128> check_digest(
     if (check_cpu < cheap || failing.check != Check::checker || !subject.plan.share.empty() ||
         !scenario.outside.layers.empty() || sets_times(scenario))
         return std::nullopt;
-    const posix::Image disk = scenario.model.image(failing.crash);
-    std::map<std::pair<std::int64_t, std::string>, posix::Inode> by_time;
+    const crash_model::Image disk = scenario.model.image(failing.crash);
+    std::map<std::pair<std::int64_t, std::string>, crash_model::Inode> by_time;
     std::uint64_t bytes = 0;
-    disk.tree.walk(
-        [&](const std::string& path, posix::Inode, std::string_view, posix::Inode inode) {
-            const posix::Node& node = disk.tree[inode];
-            by_time[{node.is_directory() ? 0 : node.time_ns, path}] = inode;
-            bytes += node.content.size();
-        });
+    disk.tree.walk([&](const std::string& path, crash_model::Inode, std::string_view,
+                       crash_model::Inode inode) {
+        const crash_model::Node& node = disk.tree[inode];
+        by_time[{node.is_directory() ? 0 : node.time_ns, path}] = inode;
+        bytes += node.content.size();
+    });
     if (bytes > bytes_per_microsecond * static_cast<std::uint64_t>(check_cpu.count()))
         return std::nullopt;
     TraceHash hash;
@@ -69,4 +70,4 @@ std::optional<Digest128> check_digest(
     return hash.value();
 }
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

@@ -10,7 +10,7 @@
 
 #include "trial/subject_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 
 /// Of all that the failing state's check depends on. Times that the kernel chose count only by
 /// their order. Empty if the check may depend on more, or would cost little more than its digest.
@@ -18,4 +18,4 @@ std::optional<Digest128> check_digest(
     const Subject& subject, const FailingState& failing, std::string_view lines,
     std::chrono::microseconds check_cpu);
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

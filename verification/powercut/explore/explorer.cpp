@@ -9,10 +9,10 @@
 #include "explorer_internal.hpp"
 #include "io_errors_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 namespace {
 
-using posix::mixed;
+using crash_model::mixed;
 
 // So many recoveries of the checker get crash states, and so many failed syncs get stacks.
 constexpr std::uint64_t recordings_max = 24;
@@ -21,7 +21,7 @@ constexpr std::uint64_t recordings_max = 24;
 std::uint64_t hash_of_changes(const Scenario& scenario) {
     std::set<std::uint64_t> sites;
     std::uint64_t hash = row_of(scenario.origin_hazard);
-    for (posix::Index index = 0; index < scenario.model.size(); ++index) {
+    for (crash_model::Index index = 0; index < scenario.model.size(); ++index) {
         const std::uint64_t site = scenario.model.facts(index).site;
         if (scenario.model.op(index).mutates() && sites.insert(site).second) hash += site;
     }
@@ -52,7 +52,7 @@ Explorer::Explorer(const Subject& subject, const FirstRun& first, const Repairs&
     schedule_.add(states_of(subject, *first.scenario));
     if (first.reopening) schedule_.add(states_of(subject, *first.reopening));
     schedule_.add(faults_of(subject, first));
-    const posix::Model& model = first.scenario->model;
+    const crash_model::Model& model = first.scenario->model;
     counts_.lines = model.acknowledged(model.size());
     counts_.operations = model.size() - counts_.lines;
     counts_.writer_stopped = first.stopped;
@@ -96,10 +96,11 @@ Result<void> Explorer::add_stepped_runs(Executor& executor, Report& report) {
         subject_.plan.states.value_or(subject_.plan.quick ? 0 : states_default);
     const std::uint64_t stores = std::min(
         3 * std::clamp<std::uint64_t>(states, 300, 10'000),
-        1 + subject_.plan.memory_bytes / 16 / posix::page_bytes);
+        1 + subject_.plan.memory_bytes / 16 / crash_model::page_bytes);
     if (!first_.sound || subject_.focus || !is_wanted(subject_.plan, Hazard::kill)) return {};
     for (const std::optional<Scenario>* base : {&first_.scenario, &first_.reopening}) {
-        if (!*base || std::ranges::none_of((*base)->model.recording().ops, &posix::Op::mapped))
+        if (!*base ||
+            std::ranges::none_of((*base)->model.recording().ops, &crash_model::Op::mapped))
             continue;
         if (!executor.backend().abilities().steps_stores) {
             for (const Hazard hazard : including(Hazard::kill)) {
@@ -119,14 +120,15 @@ Result<void> Explorer::add_stepped_runs(Executor& executor, Report& report) {
     return {};
 }
 
-void Explorer::note_unstepped(const posix::Model& model, Report& report) {
-    const posix::Recording& recording = model.recording();
+void Explorer::note_unstepped(const crash_model::Model& model, Report& report) {
+    const crash_model::Recording& recording = model.recording();
     if (recording.store_points.empty()) {
         for (const Hazard hazard : including(Hazard::kill))
             tallies_[row_of(hazard)].needs_store_order = true;
     }
-    const posix::Index last = recording.store_points.empty() ? 0 : recording.store_points.back();
-    const auto is_store = [](const posix::Op& op) { return op.mapped; };
+    const crash_model::Index last =
+        recording.store_points.empty() ? 0 : recording.store_points.back();
+    const auto is_store = [](const crash_model::Op& op) { return op.mapped; };
     if (model.acknowledged(last) > 0 ||
         std::none_of(recording.ops.begin() + last, recording.ops.end(), is_store))
         return;
@@ -179,7 +181,7 @@ Result<void> Explorer::add_later_access_faults(Executor& executor) {
     PROMTACT_TRY_ASSIGN(auto groups, later_access_faults_of(executor, subject_, first_, *run));
     for (Group& group : groups) {
         group.tasks.resize(1);
-        const posix::Index point = std::get<Fault>(group.tasks[0]).error.op;
+        const crash_model::Index point = std::get<Fault>(group.tasks[0]).error.op;
         group.cost = 1 + Schedule::allowance * point / long_fault_operations_;
     }
     schedule_.add(std::move(groups));
@@ -215,8 +217,8 @@ void Explorer::work(Executor& executor, const Schedule::Allows& allows) {
 
 // Empty if nothing can be learnt from the crash.
 std::optional<FailingState>
-Explorer::prepare(const Scenario& scenario, const posix::Crash& crash, Check check) const {
-    const std::optional<posix::Crash> rest = repairs_.apply(scenario, crash);
+Explorer::prepare(const Scenario& scenario, const crash_model::Crash& crash, Check check) const {
+    const std::optional<crash_model::Crash> rest = repairs_.apply(scenario, crash);
     if (!rest) return std::nullopt;
     // Only the writer can say whether a store that the checker does not know yet is usable.
     const bool unknown =
@@ -229,7 +231,7 @@ Explorer::prepare(const Scenario& scenario, const posix::Crash& crash, Check che
 bool Explorer::count_state(const FailingState& failing) {
     const Scenario& scenario = *failing.scenario;
     std::uint64_t hash = mixed({reinterpret_cast<std::uintptr_t>(&scenario), failing.crash.point});
-    for (const posix::Loss& loss : scenario.model.closed(failing.crash).losses)
+    for (const crash_model::Loss& loss : scenario.model.closed(failing.crash).losses)
         hash = mixed({hash, loss.op, loss.from, loss.to, loss.size_kept});
     if (!seen_.insert(hash).second) return false;
     counts_.checked = ++spent.states;
@@ -292,7 +294,8 @@ Result<bool> Explorer::survives(Executor& executor, const Turn& turn, FailingSta
         restart || (failing.check == Check::checker && recoveries_.size() < recordings_max);
     lock.unlock();
     PROMTACT_TRY(outside_control.test(executor, failing, lines));
-    if (!wanted || !can_keep || std::ranges::none_of(checked.recording.ops, &posix::Op::mutates))
+    if (!wanted || !can_keep ||
+        std::ranges::none_of(checked.recording.ops, &crash_model::Op::mutates))
         return true;
     std::list<Scenario> recovery;
     const std::uint64_t changes =
@@ -307,9 +310,10 @@ Result<bool> Explorer::survives(Executor& executor, const Turn& turn, FailingSta
 // Leaves the groups of a run with an error that no earlier one has. False if there is none, or if
 // the recording would take too much memory.
 bool Explorer::make_room(const Scenario& scenario, std::vector<Group>& groups) {
-    const posix::Recording& recording = scenario.model.recording();
-    const std::uint64_t bytes = recording.start.arenas.back()->bytes() +
-                                recording.ops.size() * (sizeof(posix::Op) + sizeof(posix::Facts));
+    const crash_model::Recording& recording = scenario.model.recording();
+    const std::uint64_t bytes =
+        recording.start.arenas.back()->bytes() +
+        recording.ops.size() * (sizeof(crash_model::Op) + sizeof(crash_model::Facts));
     const std::lock_guard lock(mutex_);
     std::erase_if(
         groups, [&](const Group& group) { return schedule_.groups().contains(group.key); });
@@ -341,7 +345,7 @@ void Explorer::keep(const Turn& turn, std::list<Scenario>& one, std::vector<Grou
 Result<void> Explorer::perform(Executor& executor, const Turn& turn, const State& state) {
     const Scenario& scenario = *state.scenario;
     const auto failing = prepare(
-        scenario, posix::crash_of(scenario.model, state.candidate, subject_.plan.seed),
+        scenario, crash_model::crash_of(scenario.model, state.candidate, subject_.plan.seed),
         Check::checker);
     if (!failing) return {};
     std::unique_lock lock(mutex_);
@@ -355,7 +359,8 @@ Result<void> Explorer::perform(Executor& executor, const Turn& turn, const State
 Result<void> Explorer::perform(Executor& executor, const Turn& turn, const Restart& restart) {
     const Scenario& scenario = *restart.state.scenario;
     const auto failing = prepare(
-        scenario, posix::crash_of(scenario.model, restart.state.candidate, subject_.plan.seed),
+        scenario,
+        crash_model::crash_of(scenario.model, restart.state.candidate, subject_.plan.seed),
         Check::restart);
     if (failing) PROMTACT_TRY(survives(executor, turn, *failing));
     return {};
@@ -413,11 +418,11 @@ Result<void> Explorer::perform(Executor& executor, const Turn& turn, Fault fault
     std::vector<Group> groups = states_of(subject_, scenario);
     if (lane.injects_errors() && !with_losses)
         std::erase_if(groups, [](const Group& group) { return group.lane.work != Work::window; });
-    const std::vector<posix::Crash> decisive = lane.injects_errors()
-                                                   ? take_share_of_run(groups, subject_.plan.seed)
-                                                   : std::vector{posix::Crash{scenario.first}};
+    const std::vector<crash_model::Crash> decisive =
+        lane.injects_errors() ? take_share_of_run(groups, subject_.plan.seed)
+                              : std::vector{crash_model::Crash{scenario.first}};
     bool survived = true;
-    for (const posix::Crash& crash : decisive) {
+    for (const crash_model::Crash& crash : decisive) {
         const bool restart = std::exchange(run->restart_failed, false);
         const auto failing = prepare(scenario, crash, restart ? Check::restart : Check::checker);
         if (!failing || !survived) continue;
@@ -457,7 +462,7 @@ Tallies Explorer::summarise(Report& report) const {
     counts.removed.assign(turnover_.removed.begin(), turnover_.removed.end());
     Tallies tallies = tallies_;
     std::map<std::pair<Hazard, Phase>, Gap> gaps;
-    std::multimap<std::pair<Depth, posix::Index>, const Group*> missed;
+    std::multimap<std::pair<Depth, crash_model::Index>, const Group*> missed;
     for (const auto& [key, group] : schedule_.groups()) {
         if (!is_wanted(subject_.plan, group.lane.hazard())) continue;
         count_group(group, counts);
@@ -476,8 +481,8 @@ Tallies Explorer::summarise(Report& report) const {
     for (const auto& [order, group] : missed) {
         const Lane lane = group->lane;
         Gap& gap = gaps[{lane.hazard(), lane.phase}];
-        if (++gap.missed <= 10 && group->op != posix::never)
-            gap.calls.push_back(posix::call_text(*group->model, group->op));
+        if (++gap.missed <= 10 && group->op != crash_model::never)
+            gap.calls.push_back(crash_model::call_text(*group->model, group->op));
         losses_left = losses_left || lane.hazard() == Hazard::power_cut;
         const bool needed = group->depth == Depth::call_site && group->cost == 0 &&
                             (lane.injects_errors() || lane.phase <= Phase::recovery);
@@ -503,4 +508,4 @@ Tallies Explorer::summarise(Report& report) const {
     return tallies;
 }
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

@@ -17,7 +17,7 @@
 #include "tasks_internal.hpp"
 #include "trial/outside_control_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 
 /// Its methods are called by one thread.
 class Explorer {
@@ -53,13 +53,13 @@ class Explorer {
     Result<void> perform(Executor& executor, const Turn& turn, Fault fault);
     Result<void> perform(Executor& executor, const Turn& turn, const SomeStores& stores);
     [[nodiscard]] std::optional<FailingState>
-    prepare(const Scenario& scenario, const posix::Crash& crash, Check check) const;
+    prepare(const Scenario& scenario, const crash_model::Crash& crash, Check check) const;
     bool was_accepted(const Turn& turn, const Digest128& digest);
     bool count_state(const FailingState& failing);
     Result<bool> needs_patience(Executor& executor, const FaultRun& run) const;
     Result<bool> survives(Executor& executor, const Turn& turn, FailingState failing);
     void keep(const Turn& turn, std::list<Scenario>& one, std::vector<Group> groups);
-    void note_unstepped(const posix::Model& model, Report& report);
+    void note_unstepped(const crash_model::Model& model, Report& report);
     void note_doubts(Tallies& tallies) const;
     bool make_room(const Scenario& scenario, std::vector<Group>& groups);
 
@@ -77,7 +77,7 @@ class Explorer {
     std::map<std::uint64_t, Lane> forgotten_{};           // the groups of those that did not fit
     std::vector<std::pair<Hazard, SomeStores>> doubts_{}; // the checker rejected a part of these
     StateCounts counts_{};
-    posix::Turnover turnover_{};
+    crash_model::Turnover turnover_{};
     std::uint64_t long_state_cost_ = 0;
     std::uint64_t long_fault_operations_ = 0; // that an allowance pays for
     const Scenario* untraced_long_run_ = nullptr;
@@ -89,4 +89,4 @@ class Explorer {
     std::optional<Error> error_{};
 };
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

@@ -9,15 +9,15 @@
 
 #include "tasks_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 namespace {
 
-using posix::Index;
-using posix::mixed;
-using posix::SyncFault;
+using crash_model::Index;
+using crash_model::mixed;
+using crash_model::SyncFault;
 
 // Other operations around a call hint at another place in a program whose stacks are all alike.
-std::uint64_t hash_of_neighbours(const posix::Model& model, Index op, Index reach) {
+std::uint64_t hash_of_neighbours(const crash_model::Model& model, Index op, Index reach) {
     const Index end = std::min(model.size(), op + reach + 1);
     std::uint64_t hash = 0;
     for (Index index = op - std::min(op, reach); index < end; ++index)
@@ -30,7 +30,7 @@ bool holds_no_data(const Scenario& base, Index op) {
 }
 
 Group group_at(Lane lane, const Fault& fault, Index op, std::uint64_t detail, std::uint64_t rank) {
-    const posix::Model& model = fault.base->model;
+    const crash_model::Model& model = fault.base->model;
     const std::uint64_t site = mixed({model.facts(op).site, model.facts(op).caller});
     const std::uint64_t kind = mixed(
         {site, detail, static_cast<std::uint64_t>(lane.work), holds_no_data(*fault.base, op)});
@@ -38,18 +38,18 @@ Group group_at(Lane lane, const Fault& fault, Index op, std::uint64_t detail, st
 }
 
 void add_sync_faults(const Subject& subject, const Scenario& base, std::vector<Group>& groups) {
-    const posix::Model& model = base.model;
+    const crash_model::Model& model = base.model;
     // Whether a write has filled a page, which the next append then does not repair.
-    std::map<posix::Inode, bool> dirty;
+    std::map<crash_model::Inode, bool> dirty;
     std::set<std::uint64_t> known; // kinds and sites
     std::uint64_t syncs = 0;
     std::uint64_t change = 0;
     for (Index index = 0; index < model.size(); ++index) {
-        const posix::Op& op = model.op(index);
+        const crash_model::Op& op = model.op(index);
         if (op.mutates()) change = model.facts(index).shape;
-        if (op.call == posix::Call::write)
-            dirty[op.inode] |= posix::whole_pages(op.offset + 1) <= op.offset + op.length;
-        if (op.call != posix::Call::sync) continue;
+        if (op.call == crash_model::Call::write)
+            dirty[op.inode] |= crash_model::whole_pages(op.offset + 1) <= op.offset + op.length;
+        if (op.call != crash_model::Call::sync) continue;
         const std::uint64_t number = syncs++;
         const Group kill = group_at(
             {Phase::after_kill, Work::kill}, {&base, {SyncFault::Kind::hold, number}}, index,
@@ -75,10 +75,11 @@ void add_errors(
     std::map<std::uint64_t, std::uint64_t> alike;
     std::uint64_t rank = 0;
     for (const auto& [error, others] : errors) {
-        const posix::CallFault& fault = error.fault;
+        const crash_model::CallFault& fault = error.fault;
         const Lane lane{
-            Phase::after_io_error,
-            fault.kind == posix::CallFault::Kind::io_error ? Work::failed_call : Work::full_disk};
+            Phase::after_io_error, fault.kind == crash_model::CallFault::Kind::io_error
+                                       ? Work::failed_call
+                                       : Work::full_disk};
         const std::uint64_t place = hash_of_neighbours(base.model, error.op, 1);
         Group& group = groups.emplace_back(group_at(
             lane, {&base, {}, error}, error.op,
@@ -109,18 +110,18 @@ std::uint64_t place_of_fault(const Group& group) {
 }
 
 // Enough for the rest of the commit that meets an error, however many lines it has.
-std::uint64_t lines_after_error(const posix::Model& model) {
+std::uint64_t lines_after_error(const crash_model::Model& model) {
     std::uint64_t most = 1;
     std::uint64_t in_a_row = 0;
-    for (const posix::Op& op : model.recording().ops) {
-        in_a_row = op.call == posix::Call::acknowledge ? in_a_row + 1 : 0;
+    for (const crash_model::Op& op : model.recording().ops) {
+        in_a_row = op.call == crash_model::Call::acknowledge ? in_a_row + 1 : 0;
         most = std::max(most, in_a_row);
     }
     return most + 3;
 }
 
-posix::RecordOptions options_for(const Fault& fault, bool survey) {
-    const posix::Model& model = fault.base->model;
+crash_model::RecordOptions options_for(const Fault& fault, bool survey) {
+    const crash_model::Model& model = fault.base->model;
     return {
         .enough_lines = survey ? model.acknowledged(model.size()) + 1 : recorded_lines_max,
         .enough_operations = fault.stepped_stores > 0 ? fault.stepped_stores : UINT64_MAX,
@@ -132,7 +133,7 @@ posix::RecordOptions options_for(const Fault& fault, bool survey) {
         .stepped_stores = fault.stepped_stores};
 }
 
-Scenario repetition_of(const Scenario& base, posix::Recording recording, Executor& executor) {
+Scenario repetition_of(const Scenario& base, crash_model::Recording recording, Executor& executor) {
     return {
         .model = {std::move(recording), base.model.sector_bytes()},
         .phase = base.phase,
@@ -173,7 +174,7 @@ std::vector<Group>
 faults_in_new_work(const Subject& subject, const FirstRun& first, const Scenario& run) {
     std::vector<Group> groups = all_faults(subject, first, run);
     std::set<std::uint64_t> known;
-    const posix::Model& model = first.scenario->model;
+    const crash_model::Model& model = first.scenario->model;
     for (Index index = first.scenario->first_line(); index < model.size(); ++index)
         known.insert(model.facts(index).site);
     std::erase_if(groups, [&](const Group& group) { return !run.new_work[group.op]; });
@@ -211,18 +212,19 @@ std::vector<Group> faults_of(const Subject& subject, const FirstRun& first) {
 
 Result<std::optional<FaultRun>>
 record_fault(Executor& executor, const Subject& subject, const FirstRun& first, Fault fault) {
+    using crash_model::Call;
     const Scenario& base = *fault.base;
     const Plan& plan = subject.plan;
     const bool kill = fault.sync.kind == SyncFault::Kind::hold;
-    const posix::Call call = fault.error.fault.call;
+    const Call call = fault.error.fault.call;
     const bool survey = fault.sync.kind == SyncFault::Kind::none &&
-                        fault.error.fault.kind == posix::CallFault::Kind::none;
+                        fault.error.fault.kind == crash_model::CallFault::Kind::none;
     // A slower run must still get as far as the last call of the recorded one.
     Enough enough{
         base.model.acknowledged(base.model.size()) * 5 / 4 + 4, first.enough.least,
         first.enough.most + first.enough.grace + plan.timeout};
     enough.lines_after_error = lines_after_error(base.model);
-    posix::RecordOptions options = options_for(fault, survey);
+    crash_model::RecordOptions options = options_for(fault, survey);
     allow_long_run(base, options, enough);
     executor.usual_answer = first.answer_time;
     executor.patient = fault.patient;
@@ -231,7 +233,7 @@ record_fault(Executor& executor, const Subject& subject, const FirstRun& first, 
     const bool reopens = base.parent != nullptr;
     // After a failed sync of a directory, the file system needs a new backend.
     const bool restarts =
-        subject.restarts && (kill || plan.io_errors.value_or(true)) && call != posix::Call::sync;
+        subject.restarts && (kill || plan.io_errors.value_or(true)) && call != Call::sync;
     bool booted = false;
     const Result<Outcome> outcome = executor.repeatably([&]() -> Result<Outcome> {
         booted = false;
@@ -246,24 +248,24 @@ record_fault(Executor& executor, const Subject& subject, const FirstRun& first, 
                                           base.run, base.earlier_lines, enough,
                                           kill ? fault.sync.kind : SyncFault::Kind::fail);
         if (ended && subject.runs_once() && !ended->failed() && !plan.test)
-            backend.add(posix::Call::acknowledge, success_line);
+            backend.add(Call::acknowledge, success_line);
         if (!ended || !restarts || !backend.status().fault_fired) return ended;
-        backend.add(posix::Call::kill, {});
+        backend.add(Call::kill, {});
         return executor.write(base.run + 1, base.earlier_lines + backend.lines(), few_lines(plan));
     });
     if (!booted) return outcome.error();
-    PROMTACT_TRY_ASSIGN(posix::Recording recording, executor.shut_down());
+    PROMTACT_TRY_ASSIGN(crash_model::Recording recording, executor.shut_down());
     if (!outcome) return outcome.error();
     // A test that the error has ended may have cleaned up without reaching its mark.
     if (first.said_done && !backend.test_said_done()) {
-        while (!recording.ops.empty() && recording.ops.back().call == posix::Call::unlink)
+        while (!recording.ops.empty() && recording.ops.back().call == Call::unlink)
             recording.ops.pop_back();
     }
-    const auto at = std::ranges::find_if(recording.ops, [](const posix::Op& op) {
-        return op.failed || op.call == posix::Call::kill || op.call == posix::Call::error;
+    const auto at = std::ranges::find_if(recording.ops, [](const crash_model::Op& op) {
+        return op.failed || op.call == Call::kill || op.call == Call::error;
     });
     if (!survey && at == recording.ops.end()) {
-        posix::CallFault& wider = fault.error.fault;
+        crash_model::CallFault& wider = fault.error.fault;
         if (wider.name == 0 && wider.inode == 0) return std::optional<FaultRun>();
         wider.name = wider.inode = 0;
         wider.skipped = fault.error.skipped_on_any_file;
@@ -302,4 +304,4 @@ Result<void> find_altered_files(
     return {};
 }
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

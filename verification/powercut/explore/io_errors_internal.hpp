@@ -10,12 +10,12 @@
 #include <promtact/crash_model/model.hpp>
 #include <promtact/crash_model/mount.hpp>
 
-namespace promtact::durability {
+namespace promtact::powercut {
 
 struct ErrorToInject {
-    posix::CallFault fault{};
-    std::uint64_t skipped_on_any_file = 0; // for a second try, if the file's name was random
-    posix::Index op = posix::never;        // the call, or for a posix::Access its point
+    crash_model::CallFault fault{};
+    std::uint64_t skipped_on_any_file = 0;      // for a second try, if the file's name was random
+    crash_model::Index op = crash_model::never; // the call, or for a crash_model::Access its point
 };
 
 /// One error at calls of one kind.
@@ -28,9 +28,9 @@ struct SimilarErrors {
 /// kind is a call and a file pattern, with its stack and its neighbours. `read` has the files that
 /// the checker reads.
 std::vector<SimilarErrors>
-errors_to_inject(const posix::Model& model, const std::set<posix::Inode>& read);
+errors_to_inject(const crash_model::Model& model, const std::set<crash_model::Inode>& read);
 
 /// The point before the restart that followed the error, or the end.
-posix::Index end_of_failed_run(const posix::Model& model);
+crash_model::Index end_of_failed_run(const crash_model::Model& model);
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

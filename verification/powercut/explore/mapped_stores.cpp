@@ -13,19 +13,19 @@
 
 #include "tasks_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 namespace {
 
-using posix::Index;
+using crash_model::Index;
 
 // Calls `visit` with the operation and the bytes of each aligned word that the stores change.
 template <class Visit>
-void visit_words(const SomeStores& stores, const posix::Tree& before, const Visit& visit) {
+void visit_words(const SomeStores& stores, const crash_model::Tree& before, const Visit& visit) {
     constexpr std::uint64_t word_bytes = 8;
     for (Index index = stores.from; index < stores.to; ++index) {
-        const posix::Op& op = stores.scenario->model.op(index);
+        const crash_model::Op& op = stores.scenario->model.op(index);
         for (std::uint64_t at = 0; at < op.length; at += word_bytes) {
-            const posix::Extent word{
+            const crash_model::Extent word{
                 op.offset + at, std::min(word_bytes, op.length - at), &op.data[at]};
             if (!before[op.inode].content.holds(word)) visit(index, word);
         }
@@ -33,23 +33,24 @@ void visit_words(const SomeStores& stores, const posix::Tree& before, const Visi
 }
 
 // With the changed words from number `first` up to `end`.
-posix::Image with_words(
-    const SomeStores& stores, const posix::Image& before, std::uint64_t first, std::uint64_t end) {
-    std::map<Index, posix::Extent> parts;
+crash_model::Image with_words(
+    const SomeStores& stores, const crash_model::Image& before, std::uint64_t first,
+    std::uint64_t end) {
+    std::map<Index, crash_model::Extent> parts;
     std::uint64_t number = 0;
-    visit_words(stores, before.tree, [&](Index index, const posix::Extent& word) {
+    visit_words(stores, before.tree, [&](Index index, const crash_model::Extent& word) {
         if (++number <= first || number > end) return;
-        posix::Extent& part = parts.try_emplace(index, word).first->second;
+        crash_model::Extent& part = parts.try_emplace(index, word).first->second;
         part.length = word.end() - part.offset;
     });
-    posix::Image disk = before;
+    crash_model::Image disk = before;
     for (const auto& [index, part] : parts)
         disk.tree.edit(stores.scenario->model.op(index).inode).content.put(part);
     return disk;
 }
 
 Result<bool> accepts_stores(
-    Executor& executor, const Subject& subject, const SomeStores& stores, posix::Image disk) {
+    Executor& executor, const Subject& subject, const SomeStores& stores, crash_model::Image disk) {
     const Scenario& scenario = *stores.scenario;
     const std::string lines = scenario.lines(stores.from);
     if (subject.files) return !subject.check_files(scenario, disk.tree, lines).failed();
@@ -63,16 +64,16 @@ Result<bool> accepts_stores(
 
 // The first and the latest of its kind stand for the others.
 void add_stores(const SomeStores& stores, Lane lane, std::map<std::uint64_t, Group>& groups) {
-    const posix::Model& model = stores.scenario->model;
-    const posix::Facts& facts = model.facts(stores.from);
-    const posix::Facts& next = model.facts(std::min(stores.to, model.size() - 1));
-    const std::uint64_t site = posix::mixed({facts.site, next.site, next.caller});
-    const std::uint64_t key = posix::mixed(
+    const crash_model::Model& model = stores.scenario->model;
+    const crash_model::Facts& facts = model.facts(stores.from);
+    const crash_model::Facts& next = model.facts(std::min(stores.to, model.size() - 1));
+    const std::uint64_t site = crash_model::mixed({facts.site, next.site, next.caller});
+    const std::uint64_t key = crash_model::mixed(
         {site, facts.shape, model.facts(stores.to - 1).shape, row_of(lane.history),
          static_cast<std::uint64_t>(lane.phase)});
     Group& group = groups.try_emplace(key, Group{lane, key, site, key, 0, 0, &model, stores.from})
                        .first->second;
-    group.rank = posix::Classified::ordinary + 2;
+    group.rank = crash_model::Classified::ordinary + 2;
     group.tasks.resize(group.total = std::min<std::uint64_t>(group.total + 1, 2));
     group.tasks.back() = stores;
 }
@@ -80,16 +81,16 @@ void add_stores(const SomeStores& stores, Lane lane, std::map<std::uint64_t, Gro
 } // namespace
 
 std::vector<Group> stores_of(const Scenario& scenario) {
-    const posix::Model& model = scenario.model;
-    PROMTACT_ASSERT(model.first_error() == posix::never);
-    if (std::ranges::none_of(model.recording().ops, &posix::Op::mapped)) return {};
+    const crash_model::Model& model = scenario.model;
+    PROMTACT_ASSERT(model.first_error() == crash_model::never);
+    if (std::ranges::none_of(model.recording().ops, &crash_model::Op::mapped)) return {};
     std::map<std::uint64_t, Group> by_key;
-    posix::Tree tree = model.recording().start.tree;
+    crash_model::Tree tree = model.recording().start.tree;
     for (Index index = 0; index < model.size();) {
         const Index from = index;
         bool needs_blocks = false;
         for (; index < model.size() && model.op(index).mapped; tree.apply(model.op(index++)))
-            needs_blocks = needs_blocks || posix::needs_blocks(tree, model.op(index));
+            needs_blocks = needs_blocks || crash_model::needs_blocks(tree, model.op(index));
         if (index == from) {
             tree.apply(model.op(index++));
             continue;
@@ -109,9 +110,9 @@ std::vector<Group> stores_of(const Scenario& scenario) {
 
 Result<bool>
 accepts_any_order(Executor& executor, const Subject& subject, const SomeStores& stores) {
-    const posix::Image before = stores.scenario->model.image({stores.from});
+    const crash_model::Image before = stores.scenario->model.image({stores.from});
     std::uint64_t words = 0;
-    visit_words(stores, before.tree, [&](Index, const posix::Extent&) { ++words; });
+    visit_words(stores, before.tree, [&](Index, const crash_model::Extent&) { ++words; });
     std::set<std::pair<std::uint64_t, std::uint64_t>> parts{{0, 0}};
     for (const std::uint64_t split : {std::uint64_t{1}, words / 2, words - 1})
         if (split > 0 && split < words) parts.insert({{0, split}, {split, words}});
@@ -123,4 +124,4 @@ accepts_any_order(Executor& executor, const Subject& subject, const SomeStores& 
     return true;
 }
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

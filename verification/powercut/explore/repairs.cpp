@@ -8,11 +8,11 @@
 #include "io_errors_internal.hpp"
 #include "repairs_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 namespace {
 
-using posix::Index;
-using posix::mixed;
+using crash_model::Index;
+using crash_model::mixed;
 
 // What a repair rules out.
 enum Tag : std::uint64_t {
@@ -39,11 +39,12 @@ std::uint64_t history_of(const Scenario& scenario, Index point) {
 }
 
 std::uint64_t file_key(std::string_view file) {
-    return file.empty() ? 0 : posix::Name::of(posix::path_pattern(file)).hash;
+    return file.empty() ? 0 : crash_model::Name::of(crash_model::path_pattern(file)).hash;
 }
 
 // `witness` is the site of the operation that overtakes, or the file_key() of a window.
-std::uint64_t place_of(Tag tag, const posix::Facts& facts, Limits limits, std::uint64_t witness) {
+std::uint64_t
+place_of(Tag tag, const crash_model::Facts& facts, Limits limits, std::uint64_t witness) {
     const bool window = tag == crash_after || tag == crash_at_line_after;
     return mixed({window ? facts.shape : facts.site, limits, witness});
 }
@@ -53,9 +54,9 @@ std::uint64_t place_in(const Scenario& scenario, std::uint64_t place) {
 }
 
 // Recovery meets zeros and a missing end in different code, and ext4 cuts only at a page.
-Tag tear_tag(const posix::Loss& loss) {
+Tag tear_tag(const crash_model::Loss& loss) {
     if (loss.size_kept) return torn;
-    return loss.from % posix::page_bytes == 0 ? cut_at_page : cut_at_sector;
+    return loss.from % crash_model::page_bytes == 0 ? cut_at_page : cut_at_sector;
 }
 
 } // namespace
@@ -71,7 +72,7 @@ class Repairs::Lookup {
         if (scenario.phase_at(point) >= Phase::recovery) circumstances_ |= only_recovery;
     }
 
-    bool operator()(Tag tag, const posix::Facts& facts, std::uint64_t witness = 0) const {
+    bool operator()(Tag tag, const crash_model::Facts& facts, std::uint64_t witness = 0) const {
         const auto known = [&](std::uint64_t place) {
             return repairs_.repaired_.contains(mixed({tag, place, 0, portability_})) ||
                    repairs_.repaired_.contains(mixed({tag, place, history_, portability_}));
@@ -93,7 +94,7 @@ class Repairs::Lookup {
 };
 
 bool Repairs::in_window(const Scenario& scenario, Index point, std::string_view file) const {
-    const posix::Model& model = scenario.model;
+    const crash_model::Model& model = scenario.model;
     Index last = point;
     while (last > 0 && !model.op(last - 1).mutates())
         --last;
@@ -104,9 +105,9 @@ bool Repairs::in_window(const Scenario& scenario, Index point, std::string_view 
 }
 
 bool Repairs::reopens_window(
-    const Scenario& scenario, const posix::Crash& crash, std::string_view file) const {
-    const posix::Model& model = scenario.model;
-    return std::ranges::any_of(model.closed(crash).losses, [&](const posix::Loss& loss) {
+    const Scenario& scenario, const crash_model::Crash& crash, std::string_view file) const {
+    const crash_model::Model& model = scenario.model;
+    return std::ranges::any_of(model.closed(crash).losses, [&](const crash_model::Loss& loss) {
         const Lookup known(*this, scenario, loss.op, false);
         return in_window(scenario, loss.op, file) &&
                (loss.op + 1 == crash.point ||
@@ -114,15 +115,15 @@ bool Repairs::reopens_window(
     });
 }
 
-std::optional<posix::Crash>
-Repairs::apply(const Scenario& scenario, posix::Crash crash, std::string_view file) const {
+std::optional<crash_model::Crash>
+Repairs::apply(const Scenario& scenario, crash_model::Crash crash, std::string_view file) const {
     // An error that strands the program in a known window needs no crash, so it fails another row.
     const bool stranded =
         (crash.losses.empty() && scenario.is_stranded(crash.point)) ||
         (scenario.run == 0 && scenario.phase_at(crash.point) == Phase::after_io_error);
     if (!stranded && in_window(scenario, crash.point, file)) return std::nullopt;
     // No sync keeps SIGKILL from ending a write.
-    if (posix::is_killed_write(scenario.model, crash)) {
+    if (crash_model::is_killed_write(scenario.model, crash)) {
         const Index write = crash.point - 1;
         const bool known =
             in_window(scenario, write, file) ||
@@ -130,24 +131,24 @@ Repairs::apply(const Scenario& scenario, posix::Crash crash, std::string_view fi
         return known ? std::nullopt : std::optional(crash);
     }
     if (only_linux_ || without_losses(scenario, crash, true) != crash)
-        crash = posix::on_linux(scenario.model, crash);
+        crash = crash_model::on_linux(scenario.model, crash);
     return without_losses(scenario, std::move(crash), false);
 }
 
-posix::Crash
-Repairs::without_losses(const Scenario& scenario, posix::Crash crash, bool portability) const {
+crash_model::Crash Repairs::without_losses(
+    const Scenario& scenario, crash_model::Crash crash, bool portability) const {
     if (repaired_.empty()) return crash;
-    const posix::Model& model = scenario.model;
+    const crash_model::Model& model = scenario.model;
     const Lookup repaired(*this, scenario, crash.point, portability);
     // What is kept also keeps the operations that it depends on.
     std::set<Index> kept;
     const bool restarted =
         scenario.phase == Phase::after_failed_sync && end_of_failed_run(model) < crash.point;
-    const std::vector<posix::Loss> all = model.closed(crash).losses;
+    const std::vector<crash_model::Loss> all = model.closed(crash).losses;
     std::set<std::uint64_t> on_disk; // the witnesses among the operations from `next` on
     Index next = crash.point;
     for (auto loss = all.rbegin(); loss != all.rend(); ++loss) {
-        const posix::Facts& facts = model.facts(loss->op);
+        const crash_model::Facts& facts = model.facts(loss->op);
         while (!witnesses_.empty() && next > loss->op + 1) {
             const std::uint64_t site = model.facts(--next).site;
             if (model.op(next).mutates() && witnesses_.contains(site)) on_disk.insert(site);
@@ -166,14 +167,16 @@ Repairs::without_losses(const Scenario& scenario, posix::Crash crash, bool porta
             next = loss->op;
         }
     }
-    std::erase_if(crash.losses, [&](const posix::Loss& loss) { return kept.contains(loss.op); });
+    std::erase_if(
+        crash.losses, [&](const crash_model::Loss& loss) { return kept.contains(loss.op); });
     return crash;
 }
 
-void Repairs::assume(const Scenario& scenario, const posix::Cause& cause, const Reach& reach) {
-    using posix::CauseKind;
-    if (cause.culprit == posix::never || cause.kind == CauseKind::io_error) return;
-    const posix::Model& model = scenario.model;
+void Repairs::assume(
+    const Scenario& scenario, const crash_model::Cause& cause, const Reach& reach) {
+    using crash_model::CauseKind;
+    if (cause.culprit == crash_model::never || cause.kind == CauseKind::io_error) return;
+    const crash_model::Model& model = scenario.model;
     const std::uint64_t history = history_of(scenario, cause.crash.point);
     const bool partial =
         cause.kind == CauseKind::torn_write || cause.kind == CauseKind::size_without_data;
@@ -189,7 +192,7 @@ void Repairs::assume(const Scenario& scenario, const posix::Cause& cause, const 
         witnesses_.insert(witness = model.facts(cause.witness).site);
     }
     limits_.insert(reach.limits);
-    const auto repair = [&](Tag what, const posix::Facts& facts) {
+    const auto repair = [&](Tag what, const crash_model::Facts& facts) {
         const std::uint64_t place = place_of(what, facts, reach.limits, witness);
         const auto add = [&](std::uint64_t where) {
             repaired_.insert(mixed({what, where, history, reach.portability}));
@@ -200,21 +203,22 @@ void Repairs::assume(const Scenario& scenario, const posix::Cause& cause, const 
     };
     if (cause.kind != CauseKind::not_atomic) {
         repair(tag, model.facts(cause.culprit));
-        if (posix::is_killed_write(model, cause.crash)) repair(killed, model.facts(cause.culprit));
+        if (crash_model::is_killed_write(model, cause.crash))
+            repair(killed, model.facts(cause.culprit));
         if (tag == cut_at_page) repair(cut_at_sector, model.facts(cause.culprit));
     } else {
-        const Index end = cause.witness == posix::never ? cause.culprit + 1 : cause.witness;
-        const bool has_line = cause.witness == posix::never ||
+        const Index end = cause.witness == crash_model::never ? cause.culprit + 1 : cause.witness;
+        const bool has_line = cause.witness == crash_model::never ||
                               model.acknowledged(cause.culprit) < model.acknowledged(end);
         for (Index index = cause.culprit; index < end; ++index) {
             repair(crash_after, model.facts(index));
             if (!reach.least || has_line) repair(crash_at_line_after, model.facts(index));
         }
-        if (cause.witness == posix::never) return;
-        const posix::Op& last = model.op(end);
+        if (cause.witness == crash_model::never) return;
+        const crash_model::Op& last = model.op(end);
         for (Index index = last.changes_data() ? cause.culprit + 1 : end; index <= end; ++index)
             if (model.op(index).inode == last.inode) repair(closes_window, model.facts(index));
     }
 }
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

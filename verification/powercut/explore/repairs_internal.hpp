@@ -12,7 +12,7 @@
 #include "explain/accepted_internal.hpp"
 #include "trial/subject_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 
 /// How far a repair is assumed to go.
 struct Reach {
@@ -30,22 +30,22 @@ class Repairs {
     /// `only_linux` turns every crash into one that Linux can leave.
     explicit Repairs(bool only_linux) : only_linux_(only_linux) {}
 
-    void assume(const Scenario& scenario, const posix::Cause& cause, const Reach& reach);
+    void assume(const Scenario& scenario, const crash_model::Cause& cause, const Reach& reach);
     /// The crash without the losses that were assumed repaired. Empty if it is in a known window
     /// of `file`, which is as in Reach.
-    [[nodiscard]] std::optional<posix::Crash>
-    apply(const Scenario& scenario, posix::Crash crash, std::string_view file = {}) const;
+    [[nodiscard]] std::optional<crash_model::Crash>
+    apply(const Scenario& scenario, crash_model::Crash crash, std::string_view file = {}) const;
     [[nodiscard]] bool
-    in_window(const Scenario& scenario, posix::Index point, std::string_view file = {}) const;
+    in_window(const Scenario& scenario, crash_model::Index point, std::string_view file = {}) const;
     /// Whether the crash loses the operation that closed a known window. If that is a write, the
     /// window's other operations on the same file count too.
     [[nodiscard]] bool reopens_window(
-        const Scenario& scenario, const posix::Crash& crash, std::string_view file) const;
+        const Scenario& scenario, const crash_model::Crash& crash, std::string_view file) const;
 
   private:
     class Lookup;
-    [[nodiscard]] posix::Crash
-    without_losses(const Scenario& scenario, posix::Crash crash, bool portability) const;
+    [[nodiscard]] crash_model::Crash
+    without_losses(const Scenario& scenario, crash_model::Crash crash, bool portability) const;
 
     bool only_linux_;
     std::set<std::uint64_t> repaired_{};
@@ -53,4 +53,4 @@ class Repairs {
     std::set<Limits> limits_{};           // those of all repairs
 };
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

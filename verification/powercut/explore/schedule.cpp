@@ -9,7 +9,7 @@
 
 #include "schedule_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 namespace {
 
 struct Shares {
@@ -89,8 +89,8 @@ void Schedule::add(std::vector<Group> groups) {
 std::uint64_t& Schedule::allowance_for(const Group& group) {
     const Fault* fault = std::get_if<Fault>(group.tasks.data());
     if (fault == nullptr) return allowances_[0];
-    const posix::Call call = fault->error.fault.call;
-    return allowances_[call == posix::Call::open || call == posix::Call::read ? 1 : 2];
+    const crash_model::Call call = fault->error.fault.call;
+    return allowances_[call == crash_model::Call::open || call == crash_model::Call::read ? 1 : 2];
 }
 
 std::optional<Schedule::Turn> Schedule::take(const Allows& allows) {
@@ -123,4 +123,4 @@ std::optional<Schedule::Turn> Schedule::take(const Allows& allows) {
     return Turn{group.tasks[group.taken - 1], &group, ++taken_, group.taken > 1};
 }
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

@@ -11,19 +11,19 @@
 #include <variant>
 #include <vector>
 
-#include <promtact/powercut/finding.hpp>
 #include <promtact/crash_model/candidates.hpp>
+#include <promtact/powercut/finding.hpp>
 
 #include "io_errors_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 
 struct Scenario;
 
 /// The checker runs on a crash state.
 struct State {
     const Scenario* scenario = nullptr;
-    posix::Candidate candidate{};
+    crash_model::Candidate candidate{};
 };
 /// The writer runs on it too.
 struct Restart {
@@ -32,7 +32,7 @@ struct Restart {
 /// A recorded run is repeated with SIGKILL or an error.
 struct Fault {
     const Scenario* base = nullptr;
-    posix::SyncFault sync{};
+    crash_model::SyncFault sync{};
     ErrorToInject error{};
     bool stacks = false;              // reading them takes longer than the run
     std::uint64_t stepped_stores = 0; // instead of a fault; see RecordOptions
@@ -41,8 +41,8 @@ struct Fault {
 /// The checker runs on a part of the stores to mappings that came between two calls.
 struct SomeStores {
     const Scenario* scenario = nullptr;
-    posix::Index from = 0; // their write-backs
-    posix::Index to = 0;
+    crash_model::Index from = 0; // their write-backs
+    crash_model::Index to = 0;
 };
 using Task = std::variant<State, Restart, Fault, SomeStores>;
 
@@ -79,13 +79,13 @@ enum class Depth : std::uint8_t { call_site, kind, group, repeat };
 /// Tasks that are alike. `tasks` is a sample of them that starts with the earliest.
 struct Group {
     Lane lane{};
-    std::uint64_t key = 0;               // equal ones merge
-    std::uint64_t site = 0;              // a call stack, and the kind of file
-    std::uint64_t kind = 0;              // that, and what happens to the call
-    std::uint64_t rank = 0;              // the lower, the likelier to fail
-    std::uint64_t total = 0;             // among equal ranks, the rarest is first
-    const posix::Model* model = nullptr; // with `op`, names the call
-    posix::Index op = posix::never;
+    std::uint64_t key = 0;                     // equal ones merge
+    std::uint64_t site = 0;                    // a call stack, and the kind of file
+    std::uint64_t kind = 0;                    // that, and what happens to the call
+    std::uint64_t rank = 0;                    // the lower, the likelier to fail
+    std::uint64_t total = 0;                   // among equal ranks, the rarest is first
+    const crash_model::Model* model = nullptr; // with `op`, names the call
+    crash_model::Index op = crash_model::never;
     std::vector<Task> tasks{};
     /// The tasks of a long run are slow. Each takes this part of Schedule::allowance.
     std::uint64_t cost = 0;
@@ -138,4 +138,4 @@ class Schedule {
     std::map<std::pair<Work, std::uint64_t>, Phase> first_phase_{}; // of each kind
 };
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

@@ -10,27 +10,28 @@
 
 #include "tasks_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 namespace {
 
-using posix::mixed;
-using posix::Variant;
+using crash_model::mixed;
+using crash_model::Variant;
 
 // For each operation, whether its file is like one of these, under any of its names.
-std::vector<bool> operations_on(const std::set<std::string>& paths, const posix::Model& model) {
+std::vector<bool>
+operations_on(const std::set<std::string>& paths, const crash_model::Model& model) {
     std::set<std::string> patterns;
     for (const std::string& path : paths)
-        patterns.insert(posix::path_pattern(path));
+        patterns.insert(crash_model::path_pattern(path));
     std::vector<bool> chosen(model.size());
-    std::set<posix::Inode> files;
-    for (posix::Index index = 0; index < model.size(); ++index) {
-        const posix::Facts& facts = model.facts(index);
+    std::set<crash_model::Inode> files;
+    for (crash_model::Index index = 0; index < model.size(); ++index) {
+        const crash_model::Facts& facts = model.facts(index);
         chosen[index] = model.op(index).mutates() &&
-                        (patterns.contains(posix::path_pattern(model.path(facts.path))) ||
-                         patterns.contains(posix::path_pattern(model.path(facts.from_path))));
+                        (patterns.contains(crash_model::path_pattern(model.path(facts.path))) ||
+                         patterns.contains(crash_model::path_pattern(model.path(facts.from_path))));
         if (chosen[index]) files.insert(model.op(index).inode);
     }
-    for (posix::Index index = 0; index < model.size(); ++index) {
+    for (crash_model::Index index = 0; index < model.size(); ++index) {
         if (!model.op(index).changes_names() && files.contains(model.op(index).inode))
             chosen[index] = true;
     }
@@ -44,23 +45,23 @@ bool needs_power_cut(Variant variant) {
     return variant != Variant::nothing && variant < Variant::killed_early;
 }
 
-Work work_of(const posix::Classified& state) {
+Work work_of(const crash_model::Classified& state) {
     if (!needs_power_cut(state.candidate.variant)) return Work::window;
     if (state.candidate.variant >= Variant::data_of_one) return Work::tear;
     return state.rank == 0 ? Work::missing_sync : Work::reordering;
 }
 
-Group group_of(const Scenario& scenario, const posix::Classified& state) {
-    const posix::Model& model = scenario.model;
-    const posix::Candidate& candidate = state.candidate;
+Group group_of(const Scenario& scenario, const crash_model::Classified& state) {
+    const crash_model::Model& model = scenario.model;
+    const crash_model::Candidate& candidate = state.candidate;
     const bool after_error = model.first_error() < candidate.point;
     const Lane lane{
         scenario.phase_at(candidate.point), work_of(state),
         after_error ? scenario.hazard_of({candidate.point}) : Hazard::kill};
-    posix::Index op = candidate.variant < Variant::one ? candidate.point - 1 : candidate.op;
+    crash_model::Index op = candidate.variant < Variant::one ? candidate.point - 1 : candidate.op;
     while (op > 0 && !model.op(op).mutates() && candidate.point - op < 64)
         --op;
-    const posix::Facts& facts = model.facts(op);
+    const crash_model::Facts& facts = model.facts(op);
     // A line has no stack, so the call that follows it tells where it was printed.
     const bool at_line =
         lane.work == Work::window && op + 1 < candidate.point && candidate.point < model.size();
@@ -69,8 +70,8 @@ Group group_of(const Scenario& scenario, const posix::Classified& state) {
     const std::uint64_t site = mixed(
         {facts.site, facts.caller, at_line ? model.facts(candidate.point).caller : 0, ends_early});
     // A file that is never synced is probably a log for people, whose tears do no harm.
-    const bool scratch = lane.work == Work::tear && facts.durable_at == posix::never;
-    const bool overtaken = state.urgency != posix::Classified::ordinary;
+    const bool scratch = lane.work == Work::tear && facts.durable_at == crash_model::never;
+    const bool overtaken = state.urgency != crash_model::Classified::ordinary;
     return {
         .lane = lane,
         .key = mixed(
@@ -91,12 +92,12 @@ std::vector<Group> restarts_on(const std::vector<Group>& states) {
     for (const Group& group : states) {
         const State& state = std::get<State>(group.tasks[0]);
         const Variant variant = state.candidate.variant;
-        const posix::Facts& facts = group.model->facts(group.op);
+        const crash_model::Facts& facts = group.model->facts(group.op);
         const bool several = variant != Variant::nothing && variant < Variant::one;
         const auto number = static_cast<std::uint64_t>(variant);
         const std::uint64_t kind = mixed(
             {number, several ? 0 : facts.shape, static_cast<std::uint64_t>(group.lane.phase)});
-        const std::uint64_t order = (facts.durable_at == posix::never ? 3U : 0U) +
+        const std::uint64_t order = (facts.durable_at == crash_model::never ? 3U : 0U) +
                                     (variant >= Variant::first_page_of_append ? 0U
                                      : variant == Variant::data_of_one        ? 1U
                                                                               : 2U);
@@ -120,7 +121,7 @@ class Grouper {
               subject.focus ? operations_on(*subject.focus, scenario.model) : std::vector<bool>()) {
     }
 
-    void add_crash(const posix::Classified& state) {
+    void add_crash(const crash_model::Classified& state) {
         if (!admits(state.candidate)) return;
         Group alike = group_of(scenario_, state);
         if (alike.lane.history != Hazard::kill) alike.rank += second_hazard_rank;
@@ -128,10 +129,10 @@ class Grouper {
     }
 
     // No other error's states stand for these.
-    void add_after_error(const posix::Classified& state) {
+    void add_after_error(const crash_model::Classified& state) {
         if (!admits(state.candidate)) return;
-        const posix::Index error = scenario_.model.first_error();
-        const posix::Op& call = scenario_.model.op(error);
+        const crash_model::Index error = scenario_.model.first_error();
+        const crash_model::Op& call = scenario_.model.op(error);
         Group alike = group_of(scenario_, state);
         alike.site = mixed({scenario_.model.facts(error).site, call.error});
         alike.kind = mixed({alike.site, state.damage});
@@ -143,7 +144,7 @@ class Grouper {
     std::vector<Group> groups{};
 
   private:
-    [[nodiscard]] bool admits(const posix::Candidate& candidate) const {
+    [[nodiscard]] bool admits(const crash_model::Candidate& candidate) const {
         if (const std::vector<bool>& fresh = scenario_.new_work;
             !fresh.empty() && !fresh[candidate.point - 1] &&
             (candidate.variant != Variant::one || !fresh[candidate.op]))
@@ -154,7 +155,7 @@ class Grouper {
                !(subject_.focus_on_content && scenario_.model.op(candidate.op).changes_names());
     }
 
-    void add(Group alike, const posix::Candidate& candidate) {
+    void add(Group alike, const crash_model::Candidate& candidate) {
         constexpr std::uint64_t tasks_max = std::uint64_t{1} << 20; // then no sample grows further
         const auto [entry, fresh] = by_key_.try_emplace(alike.key, groups.size());
         Group& group = fresh ? groups.emplace_back(std::move(alike)) : groups[entry->second];
@@ -185,14 +186,14 @@ class Grouper {
 } // namespace
 
 std::vector<Group> states_of(const Subject& subject, const Scenario& scenario) {
-    const posix::Model& model = scenario.model;
+    const crash_model::Model& model = scenario.model;
     Grouper grouper(subject, scenario);
-    posix::enumerate_after_error(
-        model, [&](const posix::Classified& state) { grouper.add_after_error(state); });
-    if (model.first_error() == posix::never || is_wanted(subject.plan, Hazard::kill)) {
-        const auto add = [&](const posix::Classified& state) { grouper.add_crash(state); };
-        posix::enumerate(model, scenario.first, add);
-        posix::enumerate_killed_writes(model, scenario.first, add);
+    crash_model::enumerate_after_error(
+        model, [&](const crash_model::Classified& state) { grouper.add_after_error(state); });
+    if (model.first_error() == crash_model::never || is_wanted(subject.plan, Hazard::kill)) {
+        const auto add = [&](const crash_model::Classified& state) { grouper.add_crash(state); };
+        crash_model::enumerate(model, scenario.first, add);
+        crash_model::enumerate_killed_writes(model, scenario.first, add);
     }
     std::vector<Group> groups = std::move(grouper.groups);
     if (scenario.phase == Phase::run && subject.restarts)
@@ -203,21 +204,21 @@ std::vector<Group> states_of(const Subject& subject, const Scenario& scenario) {
     return groups;
 }
 
-std::vector<posix::Crash> take_share_of_run(std::vector<Group>& groups, std::uint64_t seed) {
+std::vector<crash_model::Crash> take_share_of_run(std::vector<Group>& groups, std::uint64_t seed) {
     std::ranges::stable_sort(groups, {}, &Group::rank);
     PROMTACT_ASSERT(!groups.empty() && groups[0].rank == 0);
-    const posix::Model& model = *groups[0].model;
-    const posix::Index stop = end_of_failed_run(model);
+    const crash_model::Model& model = *groups[0].model;
+    const crash_model::Index stop = end_of_failed_run(model);
     // A failed sync has twice the kinds of damage, and can do harm between the lines too.
     const std::size_t share = model.op(model.first_error()).failed ? 24 : 8;
-    std::vector<posix::Crash> crashes;
+    std::vector<crash_model::Crash> crashes;
     std::vector<Group> rest;
     for (Group& group : groups) {
-        const posix::Candidate& first = std::get<State>(group.tasks[0]).candidate;
+        const crash_model::Candidate& first = std::get<State>(group.tasks[0]).candidate;
         if (crashes.size() == share ||
             group.rank >= (first.point <= stop ? second_hazard_rank : 2)) {
             rest.push_back(std::move(group));
-        } else if (auto crash = posix::crash_of(model, first, seed);
+        } else if (auto crash = crash_model::crash_of(model, first, seed);
                    std::ranges::count(crashes, crash) == 0) {
             crashes.push_back(std::move(crash));
         }
@@ -226,4 +227,4 @@ std::vector<posix::Crash> take_share_of_run(std::vector<Group>& groups, std::uin
     return crashes;
 }
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

@@ -11,21 +11,22 @@
 
 #include "tasks_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 namespace {
 
-using posix::Index;
+using crash_model::Index;
 
 // Empty if the page was written back as it was.
-std::optional<posix::Extent> first_changed_byte(const posix::Op& op, const posix::Tree& before) {
-    const posix::Content& content = before[op.inode].content;
+std::optional<crash_model::Extent>
+first_changed_byte(const crash_model::Op& op, const crash_model::Tree& before) {
+    const crash_model::Content& content = before[op.inode].content;
     if (op.offset >= content.size()) return std::nullopt;
     std::string old(std::min(op.length, content.size() - op.offset), '\0');
     content.read(op.offset, old);
     const auto at = static_cast<std::size_t>(
         std::mismatch(old.begin(), old.end(), op.data.begin()).first - old.begin());
     if (at == old.size()) return std::nullopt;
-    return posix::Extent{op.offset + at, 1, &op.data[at]};
+    return crash_model::Extent{op.offset + at, 1, &op.data[at]};
 }
 
 class StoreKills {
@@ -46,7 +47,7 @@ class StoreKills {
   private:
     // Returns the index of that call.
     Index add_until_next_call(Index index) {
-        std::vector<std::pair<Index, posix::Extent>> changes;
+        std::vector<std::pair<Index, crash_model::Extent>> changes;
         for (; index < model_.size() && model_.op(index).mapped; tree_.apply(model_.op(index++))) {
             if (!std::ranges::binary_search(model_.recording().store_points, index + 1)) continue;
             if (const auto byte = first_changed_byte(model_.op(index), tree_))
@@ -58,9 +59,9 @@ class StoreKills {
             const bool replaced = !tree_[model_.op(store).inode].content.holds(byte);
             // The first and the last stores keep the books, and those between them copy.
             const std::size_t from_end = changes.size() - 1 - number;
-            const std::uint64_t place = posix::mixed(
+            const std::uint64_t place = crash_model::mixed(
                 {number < from_end, std::uint64_t{std::bit_floor(std::min(number, from_end))}});
-            add(store, replaced, posix::mixed({next, place}));
+            add(store, replaced, crash_model::mixed({next, place}));
         }
         return index;
     }
@@ -68,12 +69,13 @@ class StoreKills {
     void add(Index store, bool replaced, std::uint64_t situation) {
         constexpr std::size_t sample_max = 64;
         const Lane lane{scenario_.phase_at(store + 1), Work::window};
-        const std::uint64_t site = posix::mixed({model_.facts(store).site, replaced, sample_max});
+        const std::uint64_t site =
+            crash_model::mixed({model_.facts(store).site, replaced, sample_max});
         const std::uint64_t key =
-            posix::mixed({site, situation, static_cast<std::uint64_t>(lane.phase)});
+            crash_model::mixed({site, situation, static_cast<std::uint64_t>(lane.phase)});
         const auto [place, fresh] = places_.try_emplace(key, groups_.size());
         if (fresh) {
-            const std::uint64_t rank = posix::Classified::ordinary + (replaced ? 0U : 2U);
+            const std::uint64_t rank = crash_model::Classified::ordinary + (replaced ? 0U : 2U);
             groups_.push_back({lane, key, site, replaced ? key : site, rank, 0, &model_, store});
         }
         Group& group = groups_[place->second];
@@ -81,29 +83,29 @@ class StoreKills {
     }
 
     const Scenario& scenario_;
-    const posix::Model& model_ = scenario_.model;
-    posix::Tree tree_ = model_.recording().start.tree;
+    const crash_model::Model& model_ = scenario_.model;
+    crash_model::Tree tree_ = model_.recording().start.tree;
     std::vector<Group> groups_{};
     std::map<std::uint64_t, std::size_t> places_{}; // there, by key
 };
 
 } // namespace
 
-bool stores_may_matter(const posix::Model& model, const FirstRun& first) {
+bool stores_may_matter(const crash_model::Model& model, const FirstRun& first) {
     std::set<std::string> discarded = first.discarded;
     if (first.reopening) {
-        const posix::Recording& restart = first.reopening->model.recording();
-        for (const posix::Inode inode : restart.read)
+        const crash_model::Recording& restart = first.reopening->model.recording();
+        for (const crash_model::Inode inode : restart.read)
             discarded.erase(restart.start.tree.path_of(inode));
     }
-    return std::ranges::any_of(model.recording().ops, [&](const posix::Op& op) {
+    return std::ranges::any_of(model.recording().ops, [&](const crash_model::Op& op) {
         return op.mapped && !discarded.contains(model.end().path_of(op.inode));
     });
 }
 
 std::vector<Group> kills_at_stores_of(const Scenario& scenario) {
-    PROMTACT_ASSERT(scenario.model.first_error() == posix::never);
+    PROMTACT_ASSERT(scenario.model.first_error() == crash_model::never);
     return StoreKills(scenario).groups();
 }
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

@@ -10,14 +10,14 @@
 #include "schedule_internal.hpp"
 #include "trial/long_run_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 
 /// The crash states in the subject's focus. For the first recording, also a restart on each kind of
 /// damage.
 std::vector<Group> states_of(const Subject& subject, const Scenario& scenario);
 /// Removes and returns the first states of a run with an error, which are checked with that run.
 /// They start with the files as it left them.
-std::vector<posix::Crash> take_share_of_run(std::vector<Group>& groups, std::uint64_t seed);
+std::vector<crash_model::Crash> take_share_of_run(std::vector<Group>& groups, std::uint64_t seed);
 /// The stores to mappings in a recording without an error.
 std::vector<Group> stores_of(const Scenario& scenario);
 Result<bool>
@@ -57,6 +57,6 @@ Result<void> find_altered_files(
 
 /// False if the recording stores only to files that recovery empties unread, as SQLite does with
 /// its shared memory.
-bool stores_may_matter(const posix::Model& model, const FirstRun& first);
+bool stores_may_matter(const crash_model::Model& model, const FirstRun& first);
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

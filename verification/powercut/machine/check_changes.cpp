@@ -6,7 +6,7 @@
 
 #include "check_changes_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 namespace {
 
 bool hides_the_host(const sandbox::Layer& layer, const std::string& path) {
@@ -198,4 +198,4 @@ bool CheckJournal::add(
     return true;
 }
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

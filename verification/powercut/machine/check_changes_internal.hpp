@@ -10,7 +10,7 @@
 #include <promtact/sandbox/delivery.hpp>
 #include <promtact/sandbox/overlay.hpp>
 
-namespace promtact::durability {
+namespace promtact::powercut {
 
 /// The directories above an absolute path, nearest first and without "/".
 std::vector<std::string> parents_of(std::string path);
@@ -109,4 +109,4 @@ class CheckJournal {
     std::multimap<std::size_t, PathChange*, std::greater<>> older_{}; // by size
 };
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

@@ -7,7 +7,7 @@
 
 #include "check_merge_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 namespace {
 
 std::string reason_for(Withheld why, const std::string& path) {
@@ -163,4 +163,4 @@ std::vector<std::string> deliver_checks(
     return delivery.warnings;
 }
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

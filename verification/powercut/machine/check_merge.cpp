@@ -2,7 +2,7 @@
 // Copyright the Promtact authors
 #include "check_merge_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 namespace {
 
 // One path of the sum.
@@ -293,4 +293,4 @@ sandbox::Deliveries merge_checks(CheckJournal& journal, const FileUses& uses, bo
     return CheckMerge(journal, uses, probed).run();
 }
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

@@ -8,7 +8,7 @@
 #include "check_changes_internal.hpp"
 #include "file_uses_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 
 /// Withholds the checks that do not fit the host or each other, and returns the sum of the rest.
 /// `probed`: find_uses() has repeated checks, and met no error.
@@ -23,4 +23,4 @@ std::vector<std::string> deliver_checks(
 /// A few names for each directory, so that a full one hides no other.
 std::string summary_of(const std::vector<std::string>& paths);
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

@@ -17,7 +17,7 @@
 
 #include "commands_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 namespace {
 
 std::vector<sandbox::Share> shares_of(const Plan& plan) {
@@ -141,7 +141,7 @@ Result<void> check_root(const Plan& plan) {
 }
 
 Result<BootImage> BootImage::create(const Plan& plan, OutsideLedger& ledger) {
-    chaos::HostFiles files{.used = {work_directory, plan.directory, "/tmp"}};
+    sandbox::HostFiles files{.used = {work_directory, plan.directory, "/tmp"}};
     for (const Command* command : {&plan.setup, &plan.writer, &plan.checker, &plan.command})
         files.words.insert(files.words.end(), command->begin(), command->end());
     sandbox::OverlayOptions view{.shared = {work_directory}, .bytes_max = plan.memory_bytes};
@@ -167,17 +167,17 @@ Result<BootImage> BootImage::create(const Plan& plan, OutsideLedger& ledger) {
         std::make_shared<Outside>(view, ledger), std::move(root), std::move(files), {}, account};
 }
 
-Result<chaos::Machine>
+Result<sandbox::Machine>
 BootImage::boot(const Plan& plan, const netns::Fabric& fabric, const sandbox::Layer& layer) {
-    const auto start = [&]() -> Result<chaos::Machine> {
-        PROMTACT_TRY_ASSIGN(chaos::Machine machine, base->for_node(fabric, 1));
+    const auto start = [&]() -> Result<sandbox::Machine> {
+        PROMTACT_TRY_ASSIGN(sandbox::Machine machine, base->for_node(fabric, 1));
         if (root) PROMTACT_TRY(root->mount(machine, fabric.host(1), shares_of(plan)));
         const auto create = [&] { return sandbox::Volumes(plan.volumes).create_mount_points(); };
         if (!root && !plan.volumes.empty()) PROMTACT_TRY(machine.run(fabric.host(1), create));
         return machine;
     };
     const auto prepare = [&]() -> Result<void> {
-        PROMTACT_TRY_ASSIGN(base, chaos::Machine::for_clients(fabric, files));
+        PROMTACT_TRY_ASSIGN(base, sandbox::Machine::for_clients(fabric, files));
         // Mount points are not the program's files.
         if (root || !plan.volumes.empty()) PROMTACT_TRY(start());
         return {};
@@ -222,7 +222,7 @@ Result<process::Options> command_options(
 
 Result<PreparedCommand> prepare_command(
     const Plan& plan, const Start& start, const std::filesystem::path& files,
-    const chaos::Machine& machine, const BootImage& base) {
+    const sandbox::Machine& machine, const BootImage& base) {
     PROMTACT_TRY_ASSIGN(
         process::Options options, command_options(plan, start, files, work_directory));
     std::filesystem::path directory = options.directory;
@@ -273,4 +273,4 @@ std::uint64_t count_lines(std::string_view text) {
     return static_cast<std::uint64_t>(std::ranges::count(text, '\n'));
 }
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

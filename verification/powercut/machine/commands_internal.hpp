@@ -12,14 +12,14 @@
 #include <string_view>
 
 #include <promtact/base/os/process.hpp>
-#include <promtact/sandbox/machine.hpp>
 #include <promtact/powercut/plan.hpp>
+#include <promtact/sandbox/machine.hpp>
 #include <promtact/sandbox/root.hpp>
 
 #include "image_internal.hpp"
 #include "outside_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 
 /// The same in every run, so that it needs no quoting and a saved disk's absolute paths stay valid.
 inline constexpr const char* work_directory = "/run/promtact-powercut";
@@ -36,14 +36,14 @@ Result<void> check_root(const Plan& plan);
 struct BootImage {
     std::shared_ptr<Outside> outside; // shared with the recorder, which may outlive this
     std::optional<sandbox::Root> root{};
-    chaos::HostFiles files{};
-    std::optional<chaos::Machine> base{}; // in the overlay's current mounts
+    sandbox::HostFiles files{};
+    std::optional<sandbox::Machine> base{}; // in the overlay's current mounts
     std::optional<sandbox::Account> account{};
 
     /// Views the mounts of the calling thread.
     static Result<BootImage> create(const Plan& plan, OutsideLedger& ledger);
     /// The machine has the host's files, with `layer` on top.
-    Result<chaos::Machine>
+    Result<sandbox::Machine>
     boot(const Plan& plan, const netns::Fabric& fabric, const sandbox::Layer& layer);
 };
 
@@ -89,7 +89,7 @@ Result<process::Options> command_options(
 /// The same, on a machine.
 Result<PreparedCommand> prepare_command(
     const Plan& plan, const Start& start, const std::filesystem::path& files,
-    const chaos::Machine& machine, const BootImage& base);
+    const sandbox::Machine& machine, const BootImage& base);
 
 struct LogTail {
     std::string text{};
@@ -112,4 +112,4 @@ std::uint64_t count_lines(std::string_view text);
 constexpr const char* checker_could_not_run =
     ", which means a command that is missing or not executable; correct the checker";
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

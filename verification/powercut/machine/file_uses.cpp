@@ -6,7 +6,7 @@
 #include "file_uses_internal.hpp"
 #include "trial/trial_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 namespace {
 
 std::string heading_of(std::string_view first, std::string_view added) {
@@ -172,4 +172,4 @@ Result<void> find_uses(
     return {};
 }
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

@@ -7,15 +7,15 @@
 
 #include <set>
 
-#include <promtact/powercut/runner.hpp>
 #include <promtact/crash_model/image.hpp>
+#include <promtact/powercut/runner.hpp>
 #include <promtact/sandbox/layer.hpp>
 
-namespace promtact::durability {
+namespace promtact::powercut {
 
 /// All that is needed to run a check again.
 struct CheckSample {
-    posix::Image disk{};
+    crash_model::Image disk{};
     std::string lines{};
     std::uint64_t run = 0;
     sandbox::Layer outside{};
@@ -52,4 +52,4 @@ Result<void> find_uses(
     Plan plan, const RunOptions& options, const std::vector<CheckSample>& samples,
     const sandbox::Layer& others, FileUses& found);
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

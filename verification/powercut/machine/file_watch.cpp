@@ -7,7 +7,7 @@
 
 #include "file_watch_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 
 void FileWatch::start(const sandbox::Overlay& view, const std::string& skipped) {
     take(); // by other commands
@@ -37,4 +37,4 @@ FileEvents FileWatch::take() {
     return events;
 }
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

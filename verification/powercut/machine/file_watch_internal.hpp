@@ -8,7 +8,7 @@
 
 #include <promtact/sandbox/overlay.hpp>
 
-namespace promtact::durability {
+namespace promtact::powercut {
 
 /// Reading through a mapping shows only when the file is closed.
 inline constexpr std::uint32_t read_events = IN_ACCESS | IN_CLOSE_NOWRITE;
@@ -34,4 +34,4 @@ class FileWatch {
     std::multimap<int, std::string> watched_{}; // by watch, or -1 if none could be set
 };
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

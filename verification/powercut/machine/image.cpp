@@ -9,7 +9,7 @@
 
 #include "image_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 namespace {
 
 Result<std::optional<sandbox::Root>> root_of(const Plan& plan) {
@@ -68,4 +68,4 @@ Result<void> seed_disk(const Plan& plan, const std::filesystem::path& directory)
     return sandbox::Volumes(plan.volumes).seed(directory / "volumes", root, owner);
 }
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

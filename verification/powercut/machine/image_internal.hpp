@@ -8,7 +8,7 @@
 #include <promtact/powercut/plan.hpp>
 #include <promtact/sandbox/volumes.hpp>
 
-namespace promtact::durability {
+namespace promtact::powercut {
 
 /// Resolves the volumes, and adds the image's. Without a writer or a command, the entry point is
 /// the writer if there is a checker, and else the command. Errors: those of sandbox::Root::open()
@@ -20,4 +20,4 @@ account_of(const Plan& plan, const std::optional<sandbox::Root>& root);
 /// Fills a new disk's empty directory, and syncs nothing. Requires: the plan has volumes
 Result<void> seed_disk(const Plan& plan, const std::filesystem::path& directory);
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

@@ -13,7 +13,7 @@
 
 #include "outside_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 namespace {
 
 bool is_in_closed_directory(std::filesystem::path path) {
@@ -81,12 +81,12 @@ CheckEvents Outside::events() {
 }
 
 void Outside::offer_sample(
-    const std::function<Result<posix::Image>()>& disk, const std::string& lines,
+    const std::function<Result<crash_model::Image>()>& disk, const std::string& lines,
     std::uint64_t run) {
     const std::lock_guard lock(mutex_);
     PROMTACT_ASSERT(!running_);
     if (!unsampled_) return;
-    if (Result<posix::Image> image = disk())
+    if (Result<crash_model::Image> image = disk())
         ledger_.note_sample(*unsampled_, {*std::move(image), lines, run, before_});
 }
 
@@ -193,4 +193,4 @@ Result<sandbox::Layer> load_outside(const Plan& plan, const std::filesystem::pat
     return files;
 }
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

@@ -15,7 +15,7 @@
 #include "file_uses_internal.hpp"
 #include "file_watch_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 
 /// Where layers have the files of the plan's root.
 inline const std::string root_graft = "/run/promtact-powercut/root";
@@ -101,9 +101,9 @@ class Outside {
     CheckEvents events();
     /// Call it after files() or end(), if a check has ended by itself. The ledger may want `disk`.
     void offer_sample(
-        const std::function<Result<posix::Image>()>& disk, const std::string& lines,
+        const std::function<Result<crash_model::Image>()>& disk, const std::string& lines,
         std::uint64_t run);
-    /// For posix::RecordOptions::before_operation.
+    /// For crash_model::RecordOptions::before_operation.
     void before_operation(std::uint64_t index);
     /// A clock for timeouts, which leaves out the time spent there.
     [[nodiscard]] std::chrono::steady_clock::time_point now() const {
@@ -147,4 +147,4 @@ save_outside(const Plan& plan, sandbox::Layer files, const std::filesystem::path
 /// Errors: format; those of reading the file
 Result<sandbox::Layer> load_outside(const Plan& plan, const std::filesystem::path& directory);
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

@@ -15,7 +15,7 @@
 #include "outside_internal.hpp"
 #include "untested_files_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 namespace {
 
 // overlayfs copies a file of the host when it is opened for writing.
@@ -280,4 +280,4 @@ bool OutsideLedger::close(Report& report) {
     return !undecided_;
 }
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

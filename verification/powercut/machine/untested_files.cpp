@@ -16,7 +16,7 @@
 #include "outside_internal.hpp"
 #include "untested_files_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 namespace {
 
 // Of tools that do not tag their caches.
@@ -124,4 +124,4 @@ void warn_of_untested_files(const Plan& plan, Report& report) {
         "; to keep a log, list it in --share");
 }
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

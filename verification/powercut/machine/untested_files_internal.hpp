@@ -7,7 +7,7 @@
 #include <promtact/powercut/runner.hpp>
 #include <promtact/sandbox/layer.hpp>
 
-namespace promtact::durability {
+namespace promtact::powercut {
 
 /// The files that differ in `after`, by the names that the commands use, with their paths in the
 /// layer.
@@ -25,4 +25,4 @@ std::string remedy_for_untested_files(const Plan& plan);
 /// Names those among the report's `outside_files`.
 void warn_of_untested_files(const Plan& plan, Report& report);
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

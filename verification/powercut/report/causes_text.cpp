@@ -11,7 +11,7 @@
 #include "explain/findings_internal.hpp"
 #include "explain/source_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 namespace {
 
 enum class Detail : std::uint8_t { all, most, remedy, accept };
@@ -127,4 +127,4 @@ std::string causes_text(const Report& report, std::uint64_t lines_max) {
     return shown_text(causes);
 }
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

@@ -6,16 +6,16 @@
 #include <fmt/format.h>
 
 #include <promtact/base/counted.hpp>
+#include <promtact/base/text.hpp>
 #include <promtact/base/text/markup.hpp>
 #include <promtact/base/text/shell_word.hpp>
-#include <promtact/base/text.hpp>
 #include <promtact/sandbox/rootless.hpp>
 
 #include "explain/findings_internal.hpp"
 #include "explain/source_internal.hpp"
 #include "machine/commands_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 namespace {
 
 struct PhaseName {
@@ -198,7 +198,7 @@ std::string_view phrase_of(Phase phase) {
 }
 
 std::string crash_text(const Finding& finding) {
-    if (finding.kind == to_string(posix::CauseKind::io_error)) return "none is needed";
+    if (finding.kind == to_string(crash_model::CauseKind::io_error)) return "none is needed";
     if (finding.run == 0 && finding.phase == Phase::run)
         return finding.acknowledged == 0 ? "while the command ran" : "after the command had ended";
     return fmt::format(
@@ -286,7 +286,7 @@ void write_hazards(JsonWriter& json, const Report& report) {
 std::string confirmation_text(const Finding& finding) {
     const std::string on = strings::joined(names_of(finding.confirmed_on));
     std::vector<std::string> missed;
-    for (const powercut::FileSystem kind : finding.not_confirmed_on) {
+    for (const block::FileSystem kind : finding.not_confirmed_on) {
         std::string text(to_string(kind));
         if (missed.size() < finding.tries.size()) {
             const std::uint64_t tries = finding.tries[missed.size()];
@@ -433,4 +433,4 @@ std::string to_html(const Report& report) {
     return markup::page("Power cuts", css, html);
 }
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

@@ -6,15 +6,15 @@
 
 #include <fmt/format.h>
 
+#include <promtact/base/text.hpp>
 #include <promtact/base/text/json_writer.hpp>
 #include <promtact/base/text/shell_word.hpp>
-#include <promtact/base/text.hpp>
 #include <promtact/powercut/runner.hpp>
 
 #include "explain/findings_internal.hpp"
 #include "machine/commands_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 namespace {
 
 // Of 40. The command adds the first find, the next steps and the result.
@@ -61,7 +61,7 @@ std::string coverage(const Report& report) {
     }
     std::vector<std::string> kinds;
     for (std::size_t i = 0; i < report.by_file_system.size(); ++i) {
-        const std::string_view kind = to_string(static_cast<powercut::FileSystem>(i));
+        const std::string_view kind = to_string(static_cast<block::FileSystem>(i));
         if (report.by_file_system[i] > 0)
             kinds.push_back(fmt::format("{} on {}", report.by_file_system[i], kind));
     }
@@ -98,7 +98,7 @@ std::string list_changes(const Failure& cut) {
     std::vector<std::string> changes;
     for (std::size_t i = 0; i < cut.changes->size(); ++i) {
         if (i >= cut.change_kinds.size() ||
-            cut.change_kinds[i] != powercut::FileChange::Kind::partly_compared)
+            cut.change_kinds[i] != block::FileChange::Kind::partly_compared)
             changes.push_back((*cut.changes)[i]);
     }
     const std::size_t partly = cut.changes->size() - changes.size();
@@ -154,7 +154,7 @@ std::string describe_output(const Failure& failure) {
 std::string describe_failure(const Report& report) {
     const Failure& failure = *report.failure;
     const bool without_cut = failure.replayed && !report.causes.empty() &&
-                             report.causes[0].kind == to_string(posix::CauseKind::io_error);
+                             report.causes[0].kind == to_string(crash_model::CauseKind::io_error);
     std::string text = (without_cut ? "" : describe_cuts(failure, report.unchecked_cut)) +
                        describe_output(failure);
     if (failure.directory.empty()) return text;
@@ -262,7 +262,7 @@ std::string to_json(const Report& report) {
     json.end();
     json.object("cuts_by_fs");
     for (std::size_t i = 0; i < report.by_file_system.size(); ++i)
-        json.field(to_string(static_cast<powercut::FileSystem>(i)), report.by_file_system[i]);
+        json.field(to_string(static_cast<block::FileSystem>(i)), report.by_file_system[i]);
     json.end();
     json.field("lossy_cuts", report.lossy_cuts);
     json.field("torn_cuts", report.torn_cuts);
@@ -280,4 +280,4 @@ std::string to_json(const Report& report) {
     return json.finish();
 }
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

@@ -17,7 +17,7 @@
 
 #include "saved_case_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 namespace {
 
 // A recheck runs neither the setup nor a command that runs once.
@@ -52,12 +52,12 @@ Result<std::filesystem::path> new_case_directory(const std::filesystem::path& ou
 }
 
 Result<void> save_old_and_new(const OldOrNew& files, const std::filesystem::path& directory) {
-    PROMTACT_TRY(write_file_atomic(directory / "old.state", posix::encode(files.old.tree)));
+    PROMTACT_TRY(write_file_atomic(directory / "old.state", crash_model::encode(files.old.tree)));
     std::string sources;
     for (const std::string& path : files.sources)
         sources.append(path) += '\0';
     PROMTACT_TRY(write_file_atomic(directory / "sources", sources));
-    return write_file_atomic(directory / "new.state", posix::encode(files.fresh.tree));
+    return write_file_atomic(directory / "new.state", crash_model::encode(files.fresh.tree));
 }
 
 } // namespace
@@ -126,10 +126,10 @@ void save_report(Report& report) {
     }
 }
 
-Result<posix::Image> load_state(const std::filesystem::path& path) {
+Result<crash_model::Image> load_state(const std::filesystem::path& path) {
     PROMTACT_TRY_ASSIGN(
         const std::string bytes, read_text_file(path, Bytes{std::uint64_t{64} << 30}));
-    Result<posix::Image> image = posix::decode(bytes);
+    Result<crash_model::Image> image = crash_model::decode(bytes);
     if (!image) return Error{Errc::format, 0, path.string() + ": " + image.error().context};
     return image;
 }
@@ -188,4 +188,4 @@ Result<SavedCase> read_case(const std::filesystem::path& directory) {
     return saved;
 }
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

@@ -15,7 +15,7 @@
 #include "session_internal.hpp"
 #include "trial/subject_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 
 /// Whether a case could be saved there. Creates nothing.
 Result<void> check_output(const std::filesystem::path& out);
@@ -28,7 +28,7 @@ void save_report(Report& report);
 /// Corrects the paths in the plan of a case that has moved. Errors: those of follow_move()
 Result<void> follow_case(Plan& plan, const std::filesystem::path& directory, bool with_writer);
 
-Result<posix::Image> load_state(const std::filesystem::path& path);
+Result<crash_model::Image> load_state(const std::filesystem::path& path);
 Result<OldOrNew> load_old_and_new(const std::filesystem::path& directory);
 
 struct SavedCase {
@@ -44,4 +44,4 @@ struct SavedCase {
 };
 Result<SavedCase> read_case(const std::filesystem::path& directory);
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

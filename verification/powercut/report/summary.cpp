@@ -14,7 +14,7 @@
 #include "explain/source_internal.hpp"
 #include "machine/commands_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 namespace summary {
 namespace {
 
@@ -104,4 +104,4 @@ std::string to_summary(const Report& report) {
     return failed && explained ? summary::failure_text(report) : to_text(report);
 }
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

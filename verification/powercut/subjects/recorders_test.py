@@ -14,7 +14,7 @@ from pathlib import Path
 
 from generator import any_store
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "findings"))
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "selftest/findings"))
 from published import cpu_clock  # noqa: E402
 
 MAPPING = ("mapped_log", "counter", "flagged")

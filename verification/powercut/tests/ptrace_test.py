@@ -99,8 +99,8 @@ class Recording(Traced):
             self.assertEqual({line.split()[1][2:] for line in lines}, set(lost))
 
     def test_seeded_calls_of_threads_under_signals_end_in_the_recorded_tree(self):
-        program = pathlib.Path(PROMTACT).parents[1] / "verification/powercut"
-        program = shutil.copy(program / "posix_seeded_calls", self.home)
+        program = pathlib.Path(PROMTACT).parents[1] / "verification/powercut/crash_model"
+        program = shutil.copy(program / "crash_model_seeded_calls", self.home)
         for seed in (0, 2, 4):
             self.expect(0, *ONCE, "--setup", f"{program} {seed}", "--", "sh", "-c", SAVE)
         self.expect(77, "--", program, "1", says="Linux AIO .* needs the FUSE recorder")

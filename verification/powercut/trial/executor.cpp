@@ -10,7 +10,7 @@
 #include "machine/commands_internal.hpp"
 #include "trial_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 namespace {
 
 // A writer may sleep between its retries, and do its harm after the last. One that hangs after
@@ -43,7 +43,7 @@ std::filesystem::path Executor::log(Role role) const {
 }
 
 Result<void> Executor::boot(
-    posix::Image start, const sandbox::Layer& outside, posix::RecordOptions options,
+    crash_model::Image start, const sandbox::Layer& outside, crash_model::RecordOptions options,
     bool quiet_outside) {
     options.bytes_max = plan_.memory_bytes;
     options.orders_stores = true;
@@ -54,8 +54,8 @@ Result<void> Executor::conclude(Report& report, Evidence& evidence) const {
     const auto warn = [&](const std::string& warning) {
         if (std::ranges::count(report.warnings, warning) == 0) report.warnings.push_back(warning);
     };
-    for (const posix::Difference difference : backend_->differences())
-        warn(posix::warning_of(difference));
+    for (const crash_model::Difference difference : backend_->differences())
+        warn(crash_model::warning_of(difference));
     if (has_hung) warn("a command reached --timeout; if it is only slow, raise that");
     if (silent_runs_ > 0) {
         warn("after an I/O error, the writer neither went on nor exited in time; what it would "
@@ -82,7 +82,7 @@ Result<Outcome> Executor::execute(
     }
     if (outcome.code.value_or(0) != 0) {
         outcome.symptom =
-            fmt::format("the {} {}", name_of(role), chaos::describe_exit(*outcome.code));
+            fmt::format("the {} {}", name_of(role), sandbox::describe_exit(*outcome.code));
     }
     return outcome;
 }
@@ -138,10 +138,11 @@ Result<Outcome> Executor::run(Role role, std::uint64_t run, std::string_view lin
 }
 
 Result<Outcome> Executor::write(
-    std::uint64_t run, std::string_view lines, const Enough& enough, posix::SyncFault::Kind fault) {
-    using Kind = posix::SyncFault::Kind;
+    std::uint64_t run, std::string_view lines, const Enough& enough,
+    crash_model::SyncFault::Kind fault) {
+    using Kind = crash_model::SyncFault::Kind;
     using std::chrono::steady_clock;
-    const posix::Status start = backend_->status();
+    const crash_model::Status start = backend_->status();
     const steady_clock::time_point began = backend_->now();
     Enough goal = enough;
     std::uint64_t lines_before = start.lines;
@@ -151,7 +152,7 @@ Result<Outcome> Executor::write(
     bool awaits_reaction = false;
     std::chrono::nanoseconds reaction{};
     const auto stop = [&] {
-        const posix::Status status = backend_->status();
+        const crash_model::Status status = backend_->status();
         const steady_clock::time_point now = steady_clock::now();
         if (!enough.activity.empty()) options_.progress(status.lines, enough.activity);
         if (status.fault_fired && fault == Kind::hold) return true;
@@ -188,7 +189,7 @@ Result<Outcome> Executor::write(
     PROMTACT_TRY_ASSIGN(Outcome outcome, execute(Role::writer, run, lines, stop));
     static_cast<void>(
         backend_->lines()); // status() does not count those that are still in the pipe
-    const posix::Status status = backend_->status();
+    const crash_model::Status status = backend_->status();
     const bool silent = awaits_reaction && !outcome.code && !status.ended;
     if (silent && !stops_waiting(reaction)) ++silent_runs_;
     note_wait(reaction, silent);
@@ -198,4 +199,4 @@ Result<Outcome> Executor::write(
     return outcome;
 }
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

@@ -12,14 +12,14 @@
 #include <string>
 #include <string_view>
 
-#include <promtact/sandbox/machine.hpp>
-#include <promtact/powercut/runner.hpp>
-#include <promtact/netns/fabric.hpp>
 #include <promtact/crash_model/mount.hpp>
+#include <promtact/netns/fabric.hpp>
+#include <promtact/powercut/runner.hpp>
+#include <promtact/sandbox/machine.hpp>
 
 #include "backend/backend_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 
 /// What a command made of a disk.
 struct Outcome {
@@ -56,9 +56,9 @@ class Executor {
     /// `quiet_outside`: until its fault, the run repeats one that wrote no file outside {data}.
     /// That spares looking for such files before each operation.
     Result<void> boot(
-        posix::Image start, const sandbox::Layer& outside, posix::RecordOptions options = {},
-        bool quiet_outside = false);
-    Result<posix::Recording> shut_down() { return backend_->shut_down(outside_); }
+        crash_model::Image start, const sandbox::Layer& outside,
+        crash_model::RecordOptions options = {}, bool quiet_outside = false);
+    Result<crash_model::Recording> shut_down() { return backend_->shut_down(outside_); }
     /// What belongs to the recording that shut_down() has returned.
     OutsideHistory take_outside() { return std::move(outside_); }
     /// As Backend::conclude(), with a warning for each difference from a real file system.
@@ -80,7 +80,7 @@ class Executor {
     /// Runs the writer. A held sync ends it at once; after a failed one, `enough` counts anew.
     Result<Outcome> write(
         std::uint64_t run, std::string_view lines, const Enough& enough,
-        posix::SyncFault::Kind fault = {});
+        crash_model::SyncFault::Kind fault = {});
     /// The latest output of a command.
     [[nodiscard]] std::filesystem::path log(Role role) const;
 
@@ -120,4 +120,4 @@ class Executor {
     std::chrono::nanoseconds waited_{}; // after errors, beyond the usual time
 };
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

@@ -8,18 +8,18 @@
 #include <sys/stat.h>
 
 #include <promtact/base/host/cores.hpp>
-#include <promtact/base/text/shell_word.hpp>
 #include <promtact/base/text.hpp>
+#include <promtact/base/text/shell_word.hpp>
 #include <promtact/crash_model/image.hpp>
 
 #include "explore/budget_internal.hpp"
+#include "first_run_internal.hpp"
 #include "machine/check_merge_internal.hpp"
 #include "machine/commands_internal.hpp"
 #include "machine/untested_files_internal.hpp"
-#include "first_run_internal.hpp"
 #include "relative_paths_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 
 std::chrono::microseconds cpu_of_children() {
     rusage usage{};
@@ -60,7 +60,7 @@ class FirstRunner {
             : subject_.runs_once() ? record_command()
                                    : record_writer(preview));
         first_.answer_time = executor_.latest_answer;
-        const posix::Model& model = first_.scenario->model;
+        const crash_model::Model& model = first_.scenario->model;
         first_.scenario->outside = executor_.take_outside();
         outside_ = first_.scenario->outside.layers.at(model.size());
         report_.acknowledged = model.acknowledged(model.size());
@@ -107,13 +107,13 @@ class FirstRunner {
         }
         return text;
     }
-    Result<posix::Recording> shut_down() {
-        Result<posix::Recording> recording = executor_.shut_down();
+    Result<crash_model::Recording> shut_down() {
+        Result<crash_model::Recording> recording = executor_.shut_down();
         if (recording) declined_ = recording->declined;
         return recording;
     }
     Result<Outcome> check(
-        const posix::Image& disk, const sandbox::Layer& outside, const std::string& lines,
+        const crash_model::Image& disk, const sandbox::Layer& outside, const std::string& lines,
         std::uint64_t run) {
         ModelTrial trial(executor_, disk, outside);
         PROMTACT_TRY(trial.run_checker(run, lines));
@@ -126,7 +126,7 @@ class FirstRunner {
     // The end of the run cannot show this, because a program may remove such a file when it closes.
     Result<void> find_discarded_files() {
         const Scenario& scenario = *first_.scenario;
-        posix::Index point = scenario.model.size();
+        crash_model::Index point = scenario.model.size();
         if (executor_.backend().abilities().steps_stores || plan_.checker.empty()) return {};
         while (point > 0 && !scenario.model.op(point - 1).mapped)
             --point;
@@ -134,9 +134,9 @@ class FirstRunner {
         ModelTrial trial(
             executor_, scenario.model.image({point}), scenario.outside.layers.at(point));
         PROMTACT_TRY(trial.run_checker(scenario.run, scenario.lines(point)));
-        const posix::Recording& recovery = trial.first->recording;
-        for (const posix::Op& op : recovery.ops) {
-            const bool drops = op.call == posix::Call::truncate;
+        const crash_model::Recording& recovery = trial.first->recording;
+        for (const crash_model::Op& op : recovery.ops) {
+            const bool drops = op.call == crash_model::Call::truncate;
             if (drops && recovery.start.tree.contains(op.inode) &&
                 !recovery.read.contains(op.inode))
                 first_.discarded.insert(recovery.start.tree.path_of(op.inode));
@@ -155,7 +155,7 @@ class FirstRunner {
                  ". If they do not matter, give their names to --ignore, without the folder"});
     }
 
-    Step use_built_in_check(const posix::Recording& recording) {
+    Step use_built_in_check(const crash_model::Recording& recording) {
         OldOrNew& files =
             subject_.files.emplace(OldOrNew{.old = start_, .fresh = end_, .ignored = plan_.ignore});
         files.find_roles(recording);
@@ -196,7 +196,7 @@ class FirstRunner {
         std::filesystem::create_directory(scratch, ignored);
         const Result<void> seeded = seed_disk(plan_, scratch);
         auto image =
-            seeded ? posix::read_image(scratch, "data", plan_.memory_bytes) : seeded.error();
+            seeded ? crash_model::read_image(scratch, "data", plan_.memory_bytes) : seeded.error();
         std::filesystem::remove_all(scratch, ignored);
         PROMTACT_TRY_ASSIGN(start_, std::move(image));
         return {};
@@ -207,7 +207,7 @@ class FirstRunner {
         if (plan_.setup.empty()) return {};
         PROMTACT_TRY(executor_.boot(start_, subject_.after_setup));
         PROMTACT_TRY_ASSIGN(const Outcome outcome, executor_.run(Role::setup, 0));
-        PROMTACT_TRY_ASSIGN(const posix::Recording recording, shut_down());
+        PROMTACT_TRY_ASSIGN(const crash_model::Recording recording, shut_down());
         if (outcome.failed()) return broken(outcome);
         start_ = recording.end();
         subject_.after_setup = executor_.take_outside().layers.last();
@@ -217,8 +217,8 @@ class FirstRunner {
     Step record_command() {
         PROMTACT_TRY(executor_.boot(start_, subject_.after_setup, {.races = true, .stacks = true}));
         PROMTACT_TRY_ASSIGN(const Outcome outcome, executor_.run(Role::command, 0));
-        executor_.backend().add(posix::Call::acknowledge, success_line);
-        PROMTACT_TRY_ASSIGN(posix::Recording recording, shut_down());
+        executor_.backend().add(crash_model::Call::acknowledge, success_line);
+        PROMTACT_TRY_ASSIGN(crash_model::Recording recording, shut_down());
         if (outcome.failed()) return broken(outcome);
         first_.scenario.emplace(
             Scenario{.model = {std::move(recording), plan_.sector_bytes}, .run = 0});
@@ -228,7 +228,7 @@ class FirstRunner {
     Step record_test() {
         PROMTACT_TRY(executor_.boot(start_, {}, {.races = true, .stacks = true}));
         PROMTACT_TRY_ASSIGN(const Outcome outcome, executor_.run(Role::command, 1));
-        PROMTACT_TRY_ASSIGN(posix::Recording recording, shut_down());
+        PROMTACT_TRY_ASSIGN(crash_model::Recording recording, shut_down());
         if (outcome.failed()) return broken(outcome);
         if (executor_.backend().status().lines == 0) {
             return Observation{
@@ -263,7 +263,7 @@ class FirstRunner {
                 ended.symptom + " on the files that the test left, before any crash. If its "
                                 "clean-up deletes them, write a line to $PROMTACT_DONE first");
         }
-        if (const posix::Image checked = left_; !same_files(checked.tree, end_.tree)) {
+        if (const crash_model::Image checked = left_; !same_files(checked.tree, end_.tree)) {
             PROMTACT_TRY_ASSIGN(const Outcome again, check(checked, outside_, lines_, 1));
             if (again.failed()) {
                 return blame(
@@ -293,15 +293,15 @@ class FirstRunner {
         first_.enough.least = std::max<nanoseconds>(first_.enough.least, plan_.load);
         first_.enough.most = std::max<nanoseconds>(first_.enough.most, plan_.load);
         first_.enough.grace = current_grace();
-        posix::RecordOptions options{.races = true, .stacks = true};
+        crash_model::RecordOptions options{.races = true, .stacks = true};
         if (plan_.load <= 1s) options.enough_lines = recorded_lines_max;
-        if (plan_.load <= 1s) options.enough_operations = posix::operations_max / 10;
+        if (plan_.load <= 1s) options.enough_operations = crash_model::operations_max / 10;
         PROMTACT_TRY(executor_.boot(start_, subject_.after_setup, options));
         // A writer that ends by itself this early is recorded only once.
         PROMTACT_TRY_ASSIGN(
             const Outcome outcome, executor_.write(1, "", preview ? brief : first_.enough));
         const bool silent = executor_.backend().status().lines == 0;
-        PROMTACT_TRY_ASSIGN(posix::Recording recording, shut_down());
+        PROMTACT_TRY_ASSIGN(crash_model::Recording recording, shut_down());
         if (outcome.code.value_or(0) != 0) return broken(outcome);
         if (silent) {
             return blame(
@@ -317,12 +317,13 @@ class FirstRunner {
     }
 
     // A line that is printed late hides a sync that comes late.
-    void look_for_buffering(const posix::Model& model) {
+    void look_for_buffering(const crash_model::Model& model) {
         std::uint64_t batches = 0;
         std::uint64_t syncs = 0;
-        for (posix::Index index = 0; index < model.size(); ++index) {
-            const bool follows = index > 0 && model.op(index - 1).call == posix::Call::acknowledge;
-            if (model.op(index).call == posix::Call::acknowledge && !follows) ++batches;
+        for (crash_model::Index index = 0; index < model.size(); ++index) {
+            const bool follows =
+                index > 0 && model.op(index - 1).call == crash_model::Call::acknowledge;
+            if (model.op(index).call == crash_model::Call::acknowledge && !follows) ++batches;
             if (model.op(index).syncs()) ++syncs;
         }
         if (model.acknowledged(model.size()) < 32 * batches || syncs < 16 * batches) return;
@@ -354,7 +355,7 @@ class FirstRunner {
         if (!ended.failed()) return {};
         if (subject_.runs_once() || could_not_run(ended.code) || !ended.code) return broken(ended);
         if (unused.failed()) {
-            const posix::Index early = scenario.first_line();
+            const crash_model::Index early = scenario.first_line();
             PROMTACT_TRY_ASSIGN(
                 const Outcome begun, check(
                                          scenario.model.image({early}),
@@ -364,7 +365,7 @@ class FirstRunner {
         }
         first_.failing = FailingState{&scenario, {scenario.model.size()}, Check::checker, ended};
         // The kill may have hit a window, which must not hide what comes after a restart.
-        while (scenario.model.op(settled_ - 1).call != posix::Call::acknowledge)
+        while (scenario.model.op(settled_ - 1).call != crash_model::Call::acknowledge)
             --settled_;
         end_ = scenario.model.image({settled_});
         outside_ = scenario.outside.layers.at(settled_);
@@ -386,11 +387,11 @@ class FirstRunner {
             return {};
         }
         // A checker of consistency alone must at least notice that the changed files are damaged.
-        const posix::Model& model = first_.scenario->model;
-        posix::Image damaged = end_;
+        const crash_model::Model& model = first_.scenario->model;
+        crash_model::Image damaged = end_;
         bool reads_changes = false;
-        for (posix::Index index = 0; index < model.size(); ++index) {
-            const posix::Inode inode = model.op(index).inode;
+        for (crash_model::Index index = 0; index < model.size(); ++index) {
+            const crash_model::Inode inode = model.op(index).inode;
             if (!model.op(index).mutates() || !S_ISREG(end_.tree[inode].attributes.mode)) continue;
             damaged.tree.edit(inode).content.erase(0, UINT64_MAX);
             reads_changes = reads_changes || first_.read.contains(inode);
@@ -399,7 +400,8 @@ class FirstRunner {
         report_.control_caught = zeroed.failed();
         if (zeroed.failed()) return {};
         // The program may rebuild them from its other files, as it does a cache.
-        end_.tree.walk([&](const std::string&, posix::Inode, std::string_view, posix::Inode inode) {
+        end_.tree.walk([&](const std::string&, crash_model::Inode, std::string_view,
+                           crash_model::Inode inode) {
             if (S_ISREG(end_.tree[inode].attributes.mode))
                 damaged.tree.edit(inode).content.erase(0, UINT64_MAX);
         });
@@ -450,15 +452,15 @@ class FirstRunner {
     const Plan& plan_;
     FirstRun& first_;
     Report& report_;
-    posix::Image start_ = empty_disk();
-    posix::Index settled_ = 0; // the point of end_
-    posix::Image end_{};
+    crash_model::Image start_ = empty_disk();
+    crash_model::Index settled_ = 0; // the point of end_
+    crash_model::Image end_{};
     sandbox::Layer outside_{}; // after the latest run; a control loses only what a cut can
     std::string lines_{};
     // Of the latest command:
     std::string declined_{};
-    std::set<posix::Inode> read_{};
-    posix::Image left_{}; // only for a test
+    std::set<crash_model::Inode> read_{};
+    crash_model::Image left_{}; // only for a test
 };
 
 } // namespace
@@ -477,4 +479,4 @@ Step record_preview(Executor& executor, Subject& subject, FirstRun& first, Repor
     return FirstRunner(executor, subject, first, report).run(true);
 }
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

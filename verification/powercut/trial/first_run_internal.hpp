@@ -10,7 +10,7 @@
 #include "session_internal.hpp"
 #include "subject_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 
 struct FirstRun {
     std::optional<Scenario> scenario{};
@@ -22,7 +22,7 @@ struct FirstRun {
     bool sound = true; // the checker accepts the end, or else the last acknowledgement
     std::optional<FailingState> failing{};  // the program fails although nothing was lost
     std::set<std::string> discarded{};      // mapped files that the checker empties unread
-    std::set<posix::Inode> read{};          // by the checker, at the end of the recording
+    std::set<crash_model::Inode> read{};    // by the checker, at the end of the recording
     std::chrono::microseconds check_cpu{};  // of that check
     std::chrono::nanoseconds answer_time{}; // Executor::latest_answer of the recording
 };
@@ -40,4 +40,4 @@ std::chrono::microseconds cpu_of_children();
 /// recording_grace() at the current load.
 std::chrono::seconds current_grace();
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

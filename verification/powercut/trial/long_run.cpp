@@ -11,41 +11,42 @@
 
 #include "long_run_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 namespace {
 
 // Beyond the 64 MiB at which RocksDB, Redis and etcd start a new log.
 constexpr std::uint64_t long_run_bytes = std::uint64_t{80} << 20;
 
-std::uint64_t written_bytes(const posix::Recording& recording) {
+std::uint64_t written_bytes(const crash_model::Recording& recording) {
     std::uint64_t bytes = 0;
-    for (const posix::Op& op : recording.ops)
-        if (op.call == posix::Call::write) bytes += op.data.size();
+    for (const crash_model::Op& op : recording.ops)
+        if (op.call == crash_model::Call::write) bytes += op.data.size();
     return bytes;
 }
 
-std::uint64_t stored_bytes(const posix::Tree& tree) {
+std::uint64_t stored_bytes(const crash_model::Tree& tree) {
     std::uint64_t bytes = 0;
-    tree.walk([&](const std::string&, posix::Inode, std::string_view, posix::Inode inode) {
-        for (const posix::Extent& extent : tree[inode].content.extents())
-            bytes += extent.length;
-    });
+    tree.walk(
+        [&](const std::string&, crash_model::Inode, std::string_view, crash_model::Inode inode) {
+            for (const crash_model::Extent& extent : tree[inode].content.extents())
+                bytes += extent.length;
+        });
     return bytes;
 }
 
 // A log that is allocated in advance, as etcd's is, says when it will be full. Returns how much the
 // writer will have written to all its files a little after that, or 0 if that is out of reach.
-std::uint64_t bytes_to_fill_log(const posix::Model& model) {
-    std::map<posix::Inode, std::uint64_t> syncs;
-    std::map<posix::Inode, std::uint64_t> written;
-    for (const posix::Op& op : model.recording().ops) {
-        if (op.call == posix::Call::sync) ++syncs[op.inode];
-        if (op.call == posix::Call::write) written[op.inode] += op.data.size();
+std::uint64_t bytes_to_fill_log(const crash_model::Model& model) {
+    std::map<crash_model::Inode, std::uint64_t> syncs;
+    std::map<crash_model::Inode, std::uint64_t> written;
+    for (const crash_model::Op& op : model.recording().ops) {
+        if (op.call == crash_model::Call::sync) ++syncs[op.inode];
+        if (op.call == crash_model::Call::write) written[op.inode] += op.data.size();
     }
     if (syncs.empty()) return 0;
     const auto count = [](const auto& file) { return file.second; };
-    const posix::Inode most_synced = std::ranges::max_element(syncs, {}, count)->first;
-    const posix::Node& log = model.end()[most_synced];
+    const crash_model::Inode most_synced = std::ranges::max_element(syncs, {}, count)->first;
+    const crash_model::Node& log = model.end()[most_synced];
     if (log.links == 0 || log.content.extents().empty()) return 0;
     const std::uint64_t used = log.content.extents().back().end();
     if (written[most_synced] >= 2 * used) return 0; // it is overwritten, as a database is
@@ -55,7 +56,7 @@ std::uint64_t bytes_to_fill_log(const posix::Model& model) {
 }
 
 // Shrinking looks for the end of a window behind the crash, so some routine work stays.
-void drop_routine_end(posix::Recording& recording, std::vector<bool>& new_work) {
+void drop_routine_end(crash_model::Recording& recording, std::vector<bool>& new_work) {
     constexpr std::size_t margin = 1000;
     const auto end = static_cast<std::size_t>(
         new_work.rend() - std::find(new_work.rbegin(), new_work.rend(), true));
@@ -79,7 +80,7 @@ std::chrono::nanoseconds long_run_time(const Plan& plan) {
 bool needs_long_run(const Plan& plan, const FirstRun& first) {
     // A store that has overwritten or removed this much has shown how it reuses its space.
     constexpr std::uint64_t discarded_bytes = std::uint64_t{8} << 20;
-    const posix::Model& model = first.scenario->model;
+    const crash_model::Model& model = first.scenario->model;
     if (!first.stopped || plan.load >= long_run_time(plan)) return false;
     if (bytes_to_fill_log(model) > 0) return true;
     const std::uint64_t written = written_bytes(model.recording());
@@ -108,9 +109,9 @@ Result<std::optional<LongRun>> record_long_run(
          .enough_bytes = std::min(bytes, plan.memory_bytes / 4),
          .races = true,
          .stacks = true,
-         .wants_stack = posix::stacks_of_rare_calls()}));
+         .wants_stack = crash_model::stacks_of_rare_calls()}));
     PROMTACT_TRY_ASSIGN(const Outcome outcome, executor.write(1, "", enough));
-    Result<posix::Recording> recording = executor.shut_down();
+    Result<crash_model::Recording> recording = executor.shut_down();
     if (!recording) return without_long_run(report, describe(recording.error()));
     OutsideHistory outside = executor.take_outside();
     const std::string lines = lines_of(recording->ops);
@@ -153,11 +154,11 @@ Result<std::optional<LongRun>> record_long_run(
     return std::optional(std::move(run));
 }
 
-void allow_long_run(const Scenario& scenario, posix::RecordOptions& options, Enough& enough) {
+void allow_long_run(const Scenario& scenario, crash_model::RecordOptions& options, Enough& enough) {
     if (!scenario.long_time) return;
     options.enough_lines = enough.lines + recorded_lines_max;
-    options.wants_stack = posix::stacks_of_rare_calls();
+    options.wants_stack = crash_model::stacks_of_rare_calls();
     enough.most += *scenario.long_time;
 }
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

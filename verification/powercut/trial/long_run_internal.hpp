@@ -8,7 +8,7 @@
 
 #include "first_run_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 
 /// About 100,000 commits of a log, which fill 4 MiB with 42 bytes each. They take 40 MiB here.
 inline constexpr std::uint64_t long_run_operations = 300'000;
@@ -33,6 +33,6 @@ Result<std::optional<LongRun>> record_long_run(
     Evidence& evidence);
 
 /// Lets a repetition of the scenario get as far, if that is a long run.
-void allow_long_run(const Scenario& scenario, posix::RecordOptions& options, Enough& enough);
+void allow_long_run(const Scenario& scenario, crash_model::RecordOptions& options, Enough& enough);
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

@@ -19,69 +19,70 @@
 
 #include "subject_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 namespace {
 
-using Files = std::map<std::string, const posix::Node*>;
+using Files = std::map<std::string, const crash_model::Node*>;
 
 // By path below the data directory.
-Files files_of(const posix::Tree& tree) {
+Files files_of(const crash_model::Tree& tree) {
     Files files;
-    tree.walk([&](const std::string& path, posix::Inode, std::string_view, posix::Inode inode) {
+    tree.walk([&](const std::string& path, crash_model::Inode, std::string_view,
+                  crash_model::Inode inode) {
         if (path.starts_with("data/")) files[path.substr(5)] = &tree[inode];
     });
     return files;
 }
 
-Files checked_files(const OldOrNew& check, const posix::Image& image) {
+Files checked_files(const OldOrNew& check, const crash_model::Image& image) {
     Files files = files_of(image.tree);
     std::erase_if(files, [&](const auto& file) { return check.ignores(file.first); });
     return files;
 }
 
-const posix::Node* file_at(const Files& files, const std::string& path) {
+const crash_model::Node* file_at(const Files& files, const std::string& path) {
     const auto found = files.find(path);
     return found == files.end() ? nullptr : found->second;
 }
 
-bool same_content(const posix::Node* one, const posix::Node* other) {
+bool same_content(const crash_model::Node* one, const crash_model::Node* other) {
     if (one == other || one == nullptr || other == nullptr) return one == other;
     return ((one->attributes.mode ^ other->attributes.mode) & S_IFMT) == 0 &&
            one->content == other->content;
 }
 
-std::string content_text(const posix::Node* file) {
+std::string content_text(const crash_model::Node* file) {
     if (file == nullptr) return "absent";
     return file->is_directory() ? "a directory" : fmt::format("{} bytes", file->content.size());
 }
 
 // Whether the file has its old content, if there was any, and after that only whole lines.
-bool only_gained_lines(const posix::Node* old, const posix::Node* file) {
+bool only_gained_lines(const crash_model::Node* old, const crash_model::Node* file) {
     const std::uint64_t old_size = old == nullptr ? 0 : old->content.size();
     if (file == nullptr || !S_ISREG(file->attributes.mode) || file->content.size() < old_size)
         return false;
     char last = '\n';
-    for (const posix::Extent& part : file->content.slice(old_size, file->content.size())) {
+    for (const crash_model::Extent& part : file->content.slice(old_size, file->content.size())) {
         if (part.length == 0) continue;
         if (part.data == nullptr || std::memchr(part.data, 0, part.length) != nullptr) return false;
         last = part.data[part.length - 1];
     }
-    posix::Content start = file->content;
+    crash_model::Content start = file->content;
     start.resize(old_size);
     return last == '\n' && (old == nullptr || start == old->content);
 }
 
 // Only the name tells a log from a ledger or an output, whose lines belong together.
-std::set<std::string> find_logs(const OldOrNew& check, const posix::Recording& recording) {
-    std::map<posix::Inode, std::uint64_t> steps;
-    std::map<posix::Inode, std::uint64_t> ends; // of the last write
-    std::set<posix::Inode> rewritten;
-    for (const posix::Op& op : recording.ops) {
-        if (op.call == posix::Call::write &&
+std::set<std::string> find_logs(const OldOrNew& check, const crash_model::Recording& recording) {
+    std::map<crash_model::Inode, std::uint64_t> steps;
+    std::map<crash_model::Inode, std::uint64_t> ends; // of the last write
+    std::set<crash_model::Inode> rewritten;
+    for (const crash_model::Op& op : recording.ops) {
+        if (op.call == crash_model::Call::write &&
             op.offset < std::exchange(ends[op.inode], op.offset + op.data.size())) {
             rewritten.insert(op.inode);
         }
-        if (op.call == posix::Call::write || op.call == posix::Call::create) {
+        if (op.call == crash_model::Call::write || op.call == crash_model::Call::create) {
             ++steps[op.inode];
         } else if (op.changes_data() || op.changes_names()) {
             rewritten.insert(op.inode);
@@ -89,25 +90,25 @@ std::set<std::string> find_logs(const OldOrNew& check, const posix::Recording& r
     }
     const Files before = checked_files(check, check.old);
     std::set<std::string> logs;
-    check.fresh.tree.walk(
-        [&](const std::string& full, posix::Inode, std::string_view, posix::Inode inode) {
-            if (!full.starts_with("data/") || steps[inode] < 2 || rewritten.contains(inode)) return;
-            const std::string path = full.substr(5);
-            if (path.ends_with(".log") && !check.ignores(path) &&
-                only_gained_lines(file_at(before, path), &check.fresh.tree[inode]))
-                logs.insert(path);
-        });
+    check.fresh.tree.walk([&](const std::string& full, crash_model::Inode, std::string_view,
+                              crash_model::Inode inode) {
+        if (!full.starts_with("data/") || steps[inode] < 2 || rewritten.contains(inode)) return;
+        const std::string path = full.substr(5);
+        if (path.ends_with(".log") && !check.ignores(path) &&
+            only_gained_lines(file_at(before, path), &check.fresh.tree[inode]))
+            logs.insert(path);
+    });
     return logs;
 }
 
 bool is_backup_suffix(const std::string& suffix) {
     constexpr std::array<std::string_view, 10> known{"~",    "-",    ".~#~",  ".bak",  ".backup",
                                                      ".old", "-old", ".orig", ".save", ".dpkg-old"};
-    return std::ranges::count(known, posix::path_pattern(suffix)) > 0;
+    return std::ranges::count(known, crash_model::path_pattern(suffix)) > 0;
 }
 
 // Such as "; the old content is in f~".
-std::string whereabouts(const Files& now, const char* which, const posix::Node* wanted) {
+std::string whereabouts(const Files& now, const char* which, const crash_model::Node* wanted) {
     if (wanted == nullptr || wanted->content.size() == 0) return "";
     const auto found = std::ranges::find_if(
         now, [&](const auto& file) { return same_content(file.second, wanted); });
@@ -118,7 +119,7 @@ std::string whereabouts(const Files& now, const char* which, const posix::Node* 
 std::optional<std::string> lost_source(
     const std::vector<std::string>& sources, const Files& before, const Files& after,
     const Files& now) {
-    const auto somewhere = [&](const posix::Node* wanted) {
+    const auto somewhere = [&](const crash_model::Node* wanted) {
         return std::ranges::any_of(
             now, [&](const auto& file) { return same_content(file.second, wanted); });
     };
@@ -137,17 +138,17 @@ std::optional<std::string> lost_source(
 
 // Whether the file is, or is a copy of, one that lacks bytes which a failed write was to put there.
 bool lacks_failed_write(
-    const posix::Model& run, const posix::Node* file, std::uint64_t usual_size) {
-    const std::vector<posix::Op>& ops = run.recording().ops;
+    const crash_model::Model& run, const crash_model::Node* file, std::uint64_t usual_size) {
+    const std::vector<crash_model::Op>& ops = run.recording().ops;
     for (auto op = ops.begin(); op != ops.end(); ++op) {
-        if (op->attempt != posix::Call::write || !same_content(file, &run.end()[op->inode]))
+        if (op->attempt != crash_model::Call::write || !same_content(file, &run.end()[op->inode]))
             continue;
-        const posix::Extent rest{
+        const crash_model::Extent rest{
             op->offset + op->length - op->data.size(), op->data.size(), op->data.data()};
         if (file->content.size() >= rest.end() && file->content.holds(rest)) continue;
         // A second try may have other bytes.
-        const bool tried_again = std::any_of(op, ops.end(), [&](const posix::Op& later) {
-            return later.call == posix::Call::write && later.inode == op->inode &&
+        const bool tried_again = std::any_of(op, ops.end(), [&](const crash_model::Op& later) {
+            return later.call == crash_model::Call::write && later.inode == op->inode &&
                    later.offset <= op->offset && op->offset < later.offset + later.length;
         });
         if (!tried_again || file->content.size() < usual_size) return true;
@@ -158,28 +159,30 @@ bool lacks_failed_write(
 // Whether the file was finished after a failed read, and either is short or replaces the very file
 // that could not be read.
 bool lacks_failed_read(
-    const posix::Model& run, const Files::value_type& file, std::uint64_t usual_size) {
-    const posix::Index error = run.first_error();
-    if (error == posix::never) return false;
-    const posix::Call call = run.op(error).attempt;
-    if (call != posix::Call::read && call != posix::Call::open) return false;
+    const crash_model::Model& run, const Files::value_type& file, std::uint64_t usual_size) {
+    const crash_model::Index error = run.first_error();
+    if (error == crash_model::never) return false;
+    const crash_model::Call call = run.op(error).attempt;
+    if (call != crash_model::Call::read && call != crash_model::Call::open) return false;
     // A file may be opened only to see whether it can be.
-    const bool unread = call == posix::Call::read && run.path(run.facts(error).path) == file.first;
+    const bool unread =
+        call == crash_model::Call::read && run.path(run.facts(error).path) == file.first;
     if (file.second->content.size() >= usual_size && !unread) return false;
-    const std::vector<posix::Op>& ops = run.recording().ops;
-    return std::any_of(ops.begin() + error, ops.end(), [&](const posix::Op& op) {
-        return (op.mutates() || op.call == posix::Call::sync) &&
+    const std::vector<crash_model::Op>& ops = run.recording().ops;
+    return std::any_of(ops.begin() + error, ops.end(), [&](const crash_model::Op& op) {
+        return (op.mutates() || op.call == crash_model::Call::sync) &&
                &run.end()[op.inode] == file.second;
     });
 }
 
 // Whether the command renamed or read back a file of its own that lacks a failed write.
-bool used_incomplete_file(const posix::Model& run, const std::set<const posix::Node*>& renamed) {
-    const posix::Recording& recording = run.recording();
-    return std::ranges::any_of(recording.ops, [&](const posix::Op& op) {
-        if (op.attempt != posix::Call::write || op.inode < recording.start.tree.next_inode())
+bool used_incomplete_file(
+    const crash_model::Model& run, const std::set<const crash_model::Node*>& renamed) {
+    const crash_model::Recording& recording = run.recording();
+    return std::ranges::any_of(recording.ops, [&](const crash_model::Op& op) {
+        if (op.attempt != crash_model::Call::write || op.inode < recording.start.tree.next_inode())
             return false;
-        const posix::Node* file = &run.end()[op.inode];
+        const crash_model::Node* file = &run.end()[op.inode];
         return (renamed.contains(file) || recording.read.contains(op.inode)) &&
                lacks_failed_write(run, file, 0);
     });
@@ -187,11 +190,11 @@ bool used_incomplete_file(const posix::Model& run, const std::set<const posix::N
 
 // Another run may write other times and random names, so its complete files are the new ones.
 Files new_files_of(const Scenario& rerun, const Files& before, Files after) {
-    const posix::Model& run = rerun.model;
+    const crash_model::Model& run = rerun.model;
     const bool succeeded = run.acknowledged(run.size()) > 0;
-    std::set<const posix::Node*> renamed;
-    for (const posix::Op& op : run.recording().ops)
-        if (op.call == posix::Call::rename) renamed.insert(&run.end()[op.inode]);
+    std::set<const crash_model::Node*> renamed;
+    for (const crash_model::Op& op : run.recording().ops)
+        if (op.call == crash_model::Call::rename) renamed.insert(&run.end()[op.inode]);
     const bool misled = succeeded && used_incomplete_file(run, renamed);
     const Files left = files_of(run.end());
     for (const auto& entry : left) {
@@ -202,7 +205,8 @@ Files new_files_of(const Scenario& rerun, const Files& before, Files after) {
             first = std::ranges::find_if(after, [&](const auto& one) {
                 return !before.contains(one.first) && !left.contains(one.first) &&
                        (one.first.size() == entry.first.size() ||
-                        posix::path_pattern(one.first) == posix::path_pattern(entry.first));
+                        crash_model::path_pattern(one.first) ==
+                            crash_model::path_pattern(entry.first));
             });
         }
         if (first == after.end()) continue;
@@ -272,25 +276,26 @@ std::vector<std::string> OldOrNew::changed_files() const {
     return paths;
 }
 
-void OldOrNew::find_roles(const posix::Recording& recording) {
+void OldOrNew::find_roles(const crash_model::Recording& recording) {
     logs = find_logs(*this, recording);
     const Files before = checked_files(*this, old);
     const Files after = checked_files(*this, fresh);
     bool only_converts = true;
-    old.tree.walk([&](const std::string& path, posix::Inode, std::string_view, posix::Inode inode) {
+    old.tree.walk([&](const std::string& path, crash_model::Inode, std::string_view,
+                      crash_model::Inode inode) {
         if (!path.starts_with("data/") || old.tree[inode].content.size() == 0) return;
         if (ignores(path.substr(5))) return;
         const bool read = recording.read.contains(inode);
-        const posix::Node* later = file_at(after, path.substr(5));
+        const crash_model::Node* later = file_at(after, path.substr(5));
         if (later == nullptr && (read || fresh.tree[inode].links > 0))
             sources.push_back(path.substr(5));
         if (later != nullptr && !same_content(later, &old.tree[inode])) only_converts = false;
         if (read) inputs.push_back(path.substr(5));
     });
     // A file that gets its name last is meant to be whole whenever it exists.
-    std::set<const posix::Node*> published;
-    for (const posix::Op& op : recording.ops) {
-        if (op.to_directory != 0 || op.call == posix::Call::link)
+    std::set<const crash_model::Node*> published;
+    for (const crash_model::Op& op : recording.ops) {
+        if (op.to_directory != 0 || op.call == crash_model::Call::link)
             published.insert(&fresh.tree[op.inode]);
     }
     bool has_output = false;
@@ -331,7 +336,7 @@ std::set<std::string> OldOrNew::unusual_files(const Scenario& rerun) const {
     return paths;
 }
 
-Outcome OldOrNew::check(const posix::Tree& disk, bool finished, const Scenario* rerun) const {
+Outcome OldOrNew::check(const crash_model::Tree& disk, bool finished, const Scenario* rerun) const {
     const Files before = checked_files(*this, old);
     Files after = checked_files(*this, fresh);
     if (rerun != nullptr) after = new_files_of(*rerun, before, std::move(after));
@@ -351,7 +356,7 @@ Outcome OldOrNew::check(const posix::Tree& disk, bool finished, const Scenario* 
     std::set<std::string> damaged;
     for (const auto& entry : all) {
         const std::string& path = entry.first;
-        const posix::Node* file = file_at(now, path);
+        const crash_model::Node* file = file_at(now, path);
         const bool is_old = intact(path);
         if (same_content(file, file_at(after, path)) || (is_old && !finished)) continue;
         const bool leftover = is_old ? std::ranges::count(inputs, path) > 0
@@ -387,7 +392,7 @@ Outcome OldOrNew::check(const posix::Tree& disk, bool finished, const Scenario* 
         strings::joined(problems, "\n"), 1, Role::checker, damaged};
 }
 
-bool same_files(const posix::Tree& one, const posix::Tree& other) {
+bool same_files(const crash_model::Tree& one, const crash_model::Tree& other) {
     return std::ranges::equal(
         files_of(one), files_of(other), [](const auto& left, const auto& right) {
             return left.first == right.first && same_content(left.second, right.second) &&
@@ -396,7 +401,7 @@ bool same_files(const posix::Tree& one, const posix::Tree& other) {
 }
 
 void keep_equal_files(
-    std::set<std::string>& paths, const posix::Tree& one, const posix::Tree& other) {
+    std::set<std::string>& paths, const crash_model::Tree& one, const crash_model::Tree& other) {
     const Files left = files_of(one);
     const Files right = files_of(other);
     std::erase_if(paths, [&](const std::string& path) {
@@ -404,4 +409,4 @@ void keep_equal_files(
     });
 }
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

@@ -8,7 +8,7 @@
 #include "machine/untested_files_internal.hpp"
 #include "outside_control_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 namespace {
 
 // A log that is there from the start must leave some checks for a file that comes later.
@@ -25,7 +25,7 @@ bool OutsideControl::is_finished() {
 bool OutsideControl::takes_turn(const std::vector<std::string>& files, bool has_lines) {
     std::set<std::string> patterns;
     for (const std::string& file : files)
-        patterns.insert(posix::path_pattern(file));
+        patterns.insert(crash_model::path_pattern(file));
     const std::lock_guard lock(mutex_);
     if (++checks_of_kind_[{patterns, has_lines}] > outside_checks_of_kind_max) return false;
     ++checks_;
@@ -77,4 +77,4 @@ std::optional<Observation> OutsideControl::doubt() {
     return doubt_;
 }
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

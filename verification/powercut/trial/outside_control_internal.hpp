@@ -13,7 +13,7 @@
 #include "subject_internal.hpp"
 #include "verdict_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 
 /// Threads may share it.
 class OutsideControl {
@@ -36,4 +36,4 @@ class OutsideControl {
     std::optional<Observation> doubt_{};
 };
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

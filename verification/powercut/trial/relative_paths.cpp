@@ -8,7 +8,7 @@
 
 #include "relative_paths_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 namespace {
 
 bool is_interpreter(const std::string& program) {
@@ -35,10 +35,9 @@ WordUse use_after(WordUse use, const std::string& word) {
 
 class HostPaths {
   public:
-    HostPaths(const Plan& plan, const posix::Tree& disk) : plan_(plan) {
-        disk.walk([&](const std::string& path, posix::Inode, std::string_view, posix::Inode) {
-            tested_.insert(path);
-        });
+    HostPaths(const Plan& plan, const crash_model::Tree& disk) : plan_(plan) {
+        disk.walk([&](const std::string& path, crash_model::Inode, std::string_view,
+                      crash_model::Inode) { tested_.insert(path); });
     }
 
     [[nodiscard]] std::string of_word(const std::string& word, WordUse use) {
@@ -87,7 +86,7 @@ class HostPaths {
 
 } // namespace
 
-PathAdvice advise_on_paths(const Plan& plan, Role role, const posix::Tree& disk) {
+PathAdvice advise_on_paths(const Plan& plan, Role role, const crash_model::Tree& disk) {
     const Command& command = command_of(plan, role);
     if (!plan.root.empty() || !starts_in_data(plan, command)) return {};
     HostPaths paths(plan, disk);
@@ -106,4 +105,4 @@ PathAdvice advise_on_paths(const Plan& plan, Role role, const posix::Tree& disk)
     return {words, paths.copy()};
 }
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

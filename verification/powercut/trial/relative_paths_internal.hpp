@@ -12,7 +12,7 @@
 
 #include "machine/commands_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 
 /// Only code may stay on the host. Data there would not be tested, and could be overwritten.
 struct PathAdvice {
@@ -22,6 +22,6 @@ struct PathAdvice {
 };
 
 /// `disk` is what the command found.
-PathAdvice advise_on_paths(const Plan& plan, Role role, const posix::Tree& disk);
+PathAdvice advise_on_paths(const Plan& plan, Role role, const crash_model::Tree& disk);
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

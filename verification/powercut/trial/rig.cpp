@@ -13,7 +13,7 @@
 
 #include "rig_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 namespace {
 
 namespace fs = std::filesystem;
@@ -22,7 +22,7 @@ using std::chrono::steady_clock;
 constexpr std::size_t output_bytes_max = std::size_t{8} << 20;
 
 // A process that waits for a held disk cannot die, and a live one must not see a discarded write.
-void kill_and_release(chaos::Sandbox& sandbox, powercut::Volume& volume) {
+void kill_and_release(sandbox::Sandbox& sandbox, block::Volume& volume) {
     sandbox.send_kill();
     volume.release();
     sandbox.kill();
@@ -30,7 +30,7 @@ void kill_and_release(chaos::Sandbox& sandbox, powercut::Volume& volume) {
 
 } // namespace
 
-void Writer::kill(powercut::Volume& volume) {
+void Writer::kill(block::Volume& volume) {
     kill_and_release(sandbox_, volume);
 }
 
@@ -59,7 +59,7 @@ void Writer::collect(std::chrono::nanoseconds timeout, const std::function<bool(
 }
 
 Result<void> prepare_work_directory() {
-    PROMTACT_TRY(powercut::isolate_mounts());
+    PROMTACT_TRY(block::isolate_mounts());
     // Concurrent runs share the empty directory, and each mounts its own tmpfs on it.
     if ((::mkdir(work_directory, 0755) != 0 && errno != EEXIST) ||
         ::mount("promtact", work_directory, "tmpfs", MS_NODEV, "mode=755,size=512m") != 0) {
@@ -80,10 +80,10 @@ void read_output(Failure& failure, std::size_t lines_max) {
 }
 
 Result<Rig> Rig::create(
-    const Plan& plan, OutsideLedger& ledger, powercut::FileSystem kind, const fs::path& image) {
+    const Plan& plan, OutsideLedger& ledger, block::FileSystem kind, const fs::path& image) {
     PROMTACT_TRY_ASSIGN(auto fabric, netns::Fabric::for_one_node());
     PROMTACT_TRY_ASSIGN(
-        auto volume, powercut::Volume::create(
+        auto volume, block::Volume::create(
                          {.mount_point = fs::path(work_directory) / "disk",
                           .file_system = kind,
                           .size_bytes = plan.size_bytes,
@@ -110,7 +110,7 @@ void Rig::restore_outside(const sandbox::Layer& files) {
     restores_outside_ = true;
 }
 
-Result<chaos::Sandbox> Rig::start(Role role, std::uint64_t run, int out) {
+Result<sandbox::Sandbox> Rig::start(Role role, std::uint64_t run, int out) {
     // A socket in TIME_WAIT would keep a server without SO_REUSEADDR from binding its port again.
     if (std::exchange(network_used_, true)) {
         PROMTACT_TRY_ASSIGN(fabric_, netns::Fabric::for_one_node());
@@ -125,7 +125,7 @@ Result<chaos::Sandbox> Rig::start(Role role, std::uint64_t run, int out) {
         PreparedCommand prepared,
         prepare_command(plan_, {role, run, acknowledged}, work_directory, *machine_, base_));
     prepared.options.out = out;
-    auto started = chaos::Sandbox::start(fabric_.host(1), prepared.options, -1, [&] {
+    auto started = sandbox::Sandbox::start(fabric_.host(1), prepared.options, -1, [&] {
         int error = prepared.enter();
         if (error == 0 && before_exec) error = before_exec();
         return error != 0 ? error : prepared.exec();
@@ -155,19 +155,19 @@ Rig::run_to_end(Role role, std::uint64_t run, const std::function<bool()>& stop)
     base_.outside->note_exit(code);
     kill_and_release(sandbox, volume_);
     PROMTACT_TRY(outside());
-    const auto disk = [&]() -> Result<posix::Image> {
+    const auto disk = [&]() -> Result<crash_model::Image> {
         disarm(); // a cut would hold our reads for ever
         if (!volume_.powered()) return Error{Errc::io, 0, "the disk has no power"};
-        return posix::read_image(volume_.data(), "data", plan_.memory_bytes);
+        return crash_model::read_image(volume_.data(), "data", plan_.memory_bytes);
     };
     if (code) base_.outside->offer_sample(disk, acknowledged, run);
     return code;
 }
 
-Result<void> Rig::compare_files(const powercut::FileTree& view, Failure& cut) const {
-    PROMTACT_TRY_ASSIGN(const auto changes, powercut::find_changes(view, volume_.data()));
+Result<void> Rig::compare_files(const block::FileTree& view, Failure& cut) const {
+    PROMTACT_TRY_ASSIGN(const auto changes, block::find_changes(view, volume_.data()));
     cut.changes.emplace();
-    for (const powercut::FileChange& change : changes) {
+    for (const block::FileChange& change : changes) {
         cut.changes->push_back(change.sentence);
         cut.change_kinds.push_back(change.kind);
     }
@@ -180,4 +180,4 @@ bool Rig::nearly_full() const {
            (status.f_bavail < status.f_blocks / 50 || (status.f_files > 0 && status.f_favail < 16));
 }
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

@@ -11,19 +11,19 @@
 #include <optional>
 #include <string>
 
+#include <promtact/netns/fabric.hpp>
+#include <promtact/powercut/runner.hpp>
 #include <promtact/sandbox/machine.hpp>
 #include <promtact/sandbox/sandbox.hpp>
-#include <promtact/powercut/runner.hpp>
-#include <promtact/netns/fabric.hpp>
 
 #include "machine/commands_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 
 /// A running writer and the complete lines that it has printed.
 class Writer {
   public:
-    Writer(chaos::Sandbox sandbox, UniqueFd output)
+    Writer(sandbox::Sandbox sandbox, UniqueFd output)
         : sandbox_(std::move(sandbox)), output_(std::move(output)) {}
 
     /// Collects lines until `done`, the timeout, the writer's exit or 8 MiB of output.
@@ -34,12 +34,12 @@ class Writer {
     [[nodiscard]] std::optional<int> exit_code() const { return exit_code_; }
     void pause() { sandbox_.pause(); }
     /// Also releases the disk, once the writer can no longer act on its answers.
-    void kill(powercut::Volume& volume);
+    void kill(block::Volume& volume);
 
   private:
     void drain();
 
-    chaos::Sandbox sandbox_;
+    sandbox::Sandbox sandbox_;
     UniqueFd output_;
     std::string text_{};
     std::optional<int> exit_code_{};
@@ -56,11 +56,11 @@ class Rig {
   public:
     /// Requires: prepare_work_directory(); only one rig at a time
     static Result<Rig> create(
-        const Plan& plan, OutsideLedger& ledger, powercut::FileSystem kind,
+        const Plan& plan, OutsideLedger& ledger, block::FileSystem kind,
         const std::filesystem::path& image = {});
 
-    [[nodiscard]] powercut::Volume& volume() noexcept { return volume_; }
-    [[nodiscard]] powercut::FileSystem kind() const noexcept { return kind_; }
+    [[nodiscard]] block::Volume& volume() noexcept { return volume_; }
+    [[nodiscard]] block::FileSystem kind() const noexcept { return kind_; }
 
     /// Later commands get a new boot id, /run, /dev/shm and IPC namespace. Each command gets a new
     /// network in any case.
@@ -81,7 +81,7 @@ class Rig {
     Result<std::optional<int>>
     run_to_end(Role role, std::uint64_t run, const std::function<bool()>& stop);
     /// Sets the cut's changes to the differences between `view` and the files now.
-    Result<void> compare_files(const powercut::FileTree& view, Failure& cut) const;
+    Result<void> compare_files(const block::FileTree& view, Failure& cut) const;
     /// Whether the file system has too little space left to blame a program for failing.
     [[nodiscard]] bool nearly_full() const;
 
@@ -91,21 +91,21 @@ class Rig {
     std::function<int()> before_exec{};
 
   private:
-    Rig(const Plan& plan, netns::Fabric fabric, powercut::FileSystem kind, powercut::Volume volume,
+    Rig(const Plan& plan, netns::Fabric fabric, block::FileSystem kind, block::Volume volume,
         BootImage base)
         : timeout(plan.timeout), plan_(plan), fabric_(std::move(fabric)), kind_(kind),
           volume_(std::move(volume)), base_(std::move(base)) {}
-    Result<chaos::Sandbox> start(Role role, std::uint64_t run, int out);
+    Result<sandbox::Sandbox> start(Role role, std::uint64_t run, int out);
 
     const Plan& plan_;
     netns::Fabric fabric_;
     bool network_used_ = false;
-    powercut::FileSystem kind_;
-    powercut::Volume volume_;
+    block::FileSystem kind_;
+    block::Volume volume_;
     BootImage base_;
-    std::optional<chaos::Machine> machine_{};
+    std::optional<sandbox::Machine> machine_{};
     sandbox::Layer outside_at_cut_{};
     bool restores_outside_ = false; // at the next boot
 };
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

@@ -16,17 +16,17 @@
 
 #include "trial_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 
 /// A recording, and what led up to it.
 struct Scenario {
-    posix::Model model;
+    crash_model::Model model;
     Phase phase = Phase::run;
-    std::uint64_t run = 1;       // the writer's latest {run}; 0 for a command that runs once
-    posix::Index first = 0;      // the crash points up to this one belong to another scenario
-    std::string earlier_lines{}; // acknowledged before it began
+    std::uint64_t run = 1;        // the writer's latest {run}; 0 for a command that runs once
+    crash_model::Index first = 0; // the crash points up to this one belong to another scenario
+    std::string earlier_lines{};  // acknowledged before it began
     const Scenario* parent = nullptr;
-    posix::Crash origin{}; // the parent's crash, from which this recording starts
+    crash_model::Crash origin{}; // the parent's crash, from which this recording starts
     OutsideHistory outside{};
     Hazard origin_hazard = Hazard::kill;
     /// Files whose content was shown to depend on the error, although the command succeeded.
@@ -36,28 +36,28 @@ struct Scenario {
     /// Unless empty, only the crashes that follow or lose one of these operations are checked.
     std::vector<bool> new_work{};
 
-    [[nodiscard]] std::string lines(posix::Index point) const {
+    [[nodiscard]] std::string lines(crash_model::Index point) const {
         return earlier_lines + std::string(model.lines(point));
     }
-    [[nodiscard]] Phase phase_at(posix::Index point) const;
+    [[nodiscard]] Phase phase_at(crash_model::Index point) const;
     /// The mildest hazard that can leave this state, with all that led up to it.
-    [[nodiscard]] Hazard hazard_of(const posix::Crash& crash) const;
+    [[nodiscard]] Hazard hazard_of(const crash_model::Crash& crash) const;
     /// Whether an error, and no later change, came before the point. The program may have stopped
     /// there by itself.
-    [[nodiscard]] bool is_stranded(posix::Index point) const;
+    [[nodiscard]] bool is_stranded(crash_model::Index point) const;
     /// The point just after the first acknowledgement, or the end.
-    [[nodiscard]] posix::Index first_line() const;
+    [[nodiscard]] crash_model::Index first_line() const;
     /// Up to `count` points from `floor` on: after the rarest operations, and after the
     /// acknowledgements that follow them.
-    [[nodiscard]] std::vector<posix::Index>
-    rare_points(std::uint64_t count, posix::Index floor) const;
+    [[nodiscard]] std::vector<crash_model::Index>
+    rare_points(std::uint64_t count, crash_model::Index floor) const;
 };
 
 /// The check of a command that has no checker: every file that it found or left holds its old or
 /// its new content, and the new one once `finished`.
 struct OldOrNew {
-    posix::Image old{};
-    posix::Image fresh{};
+    crash_model::Image old{};
+    crash_model::Image fresh{};
     /// Files that the command reads or renames, and then lacks. Until a file holds what it made of
     /// them, they are the only copy.
     std::vector<std::string> sources{};
@@ -72,7 +72,7 @@ struct OldOrNew {
     std::vector<std::string> ignored{}; // Plan::ignore
 
     /// Sets `sources`, `inputs`, `written_in_place` and `logs`.
-    void find_roles(const posix::Recording& recording);
+    void find_roles(const crash_model::Recording& recording);
     /// All whose content the command changes, ignored or not. Directories are left out.
     [[nodiscard]] std::vector<std::string> changed_files() const;
     [[nodiscard]] bool ignores(const std::string& path) const;
@@ -81,7 +81,7 @@ struct OldOrNew {
 
     /// `rerun` is the run with an I/O error that the disk comes from.
     [[nodiscard]] Outcome
-    check(const posix::Tree& disk, bool finished, const Scenario* rerun = nullptr) const;
+    check(const crash_model::Tree& disk, bool finished, const Scenario* rerun = nullptr) const;
     /// The files that such a run leaves with unusual bytes, which check() takes for new content.
     [[nodiscard]] std::set<std::string> unusual_files(const Scenario& rerun) const;
 };
@@ -89,7 +89,7 @@ struct OldOrNew {
 /// A crash state that the program did not survive.
 struct FailingState {
     const Scenario* scenario = nullptr;
-    posix::Crash crash{};
+    crash_model::Crash crash{};
     Check check = Check::checker;
     Outcome outcome{};
     /// The run of the restarted writer, if the checker rejected the files that it left.
@@ -107,37 +107,37 @@ struct Subject {
     std::optional<std::set<std::string>> focus{};
     bool focus_on_content = false; // and no operation on a name
     sandbox::Layer after_setup{};  // the files outside
-    posix::Image start{};          // as the setup left it
+    crash_model::Image start{};    // as the setup left it
     /// If set, `files` rejects only damage to this one. It changes only while no worker runs.
     std::string watched_file{};
 
     [[nodiscard]] bool runs_once() const { return !plan.command.empty(); }
     /// Those of the lines before `point` that the crash must not undo.
-    [[nodiscard]] std::string
-    promised(const Scenario& scenario, const posix::Crash& crash, posix::Index point) const;
+    [[nodiscard]] std::string promised(
+        const Scenario& scenario, const crash_model::Crash& crash, crash_model::Index point) const;
     /// Tests a crash of the scenario before which `lines` were acknowledged.
     Result<Checked> test(
-        Executor& executor, const Scenario& scenario, Check check, const posix::Crash& crash,
+        Executor& executor, const Scenario& scenario, Check check, const crash_model::Crash& crash,
         const std::string& lines) const;
     /// The same for a failing state, with the lines that were promised at its crash.
     Result<Outcome> test(Executor& executor, const FailingState& failing) const;
     /// What the first command of a check did to recover from the failing state's crash.
     [[nodiscard]] Scenario recovery(const FailingState& failing, Checked checked) const;
     /// Requires: files
-    [[nodiscard]] Outcome
-    check_files(const Scenario& scenario, const posix::Tree& disk, std::string_view lines) const;
+    [[nodiscard]] Outcome check_files(
+        const Scenario& scenario, const crash_model::Tree& disk, std::string_view lines) const;
 };
 
 /// Whether the glob matches the path or a directory above it. One without a slash does so at any
 /// depth.
 bool glob_matches(std::string glob, const std::string& path);
 /// Whether the data directories hold the same names, modes and bytes.
-bool same_files(const posix::Tree& one, const posix::Tree& other);
+bool same_files(const crash_model::Tree& one, const crash_model::Tree& other);
 /// Removes the paths whose content differs between the data directories.
 void keep_equal_files(
-    std::set<std::string>& paths, const posix::Tree& one, const posix::Tree& other);
+    std::set<std::string>& paths, const crash_model::Tree& one, const crash_model::Tree& other);
 
 /// An empty data directory.
-posix::Image empty_disk();
+crash_model::Image empty_disk();
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

@@ -8,7 +8,7 @@
 
 #include "trial_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 
 Enough few_lines(const Plan& plan) {
     using namespace std::chrono_literals;
@@ -23,7 +23,7 @@ std::string symptom_of(Role role, std::optional<int> code, std::chrono::nanoseco
     const char* late =
         role == Role::writer ? "acknowledged nothing within " : "did not end within ";
     return "the " + name_of(role) + " " +
-           (code ? chaos::describe_exit(*code) : late + format_duration(timeout));
+           (code ? sandbox::describe_exit(*code) : late + format_duration(timeout));
 }
 
 Result<Outcome>
@@ -42,7 +42,7 @@ Result<Outcome> ModelTrial::run_checker(std::uint64_t run, const std::string& li
         return executor_.run(Role::checker, run, lines);
     };
     PROMTACT_TRY_ASSIGN(Outcome outcome, executor_.repeatably(check));
-    PROMTACT_TRY_ASSIGN(posix::Recording recording, executor_.shut_down());
+    PROMTACT_TRY_ASSIGN(crash_model::Recording recording, executor_.shut_down());
     if (Outside* overlay = executor_.backend().overlay(); overlay != nullptr && outcome.code)
         overlay->offer_sample([this] { return files(); }, lines, run);
     if (!first) first = {outcome, std::move(recording), executor_.take_outside()};
@@ -58,7 +58,7 @@ ModelTrial::run_writer(std::uint64_t run, std::string& lines, const Enough& enou
         return executor_.write(run, lines, enough);
     };
     PROMTACT_TRY_ASSIGN(Outcome outcome, executor_.repeatably(restart));
-    PROMTACT_TRY_ASSIGN(posix::Recording recording, executor_.shut_down());
+    PROMTACT_TRY_ASSIGN(crash_model::Recording recording, executor_.shut_down());
     lines += lines_of(recording.ops);
     disk_ = recording.end();
     first = {outcome, std::move(recording), executor_.take_outside()};
@@ -70,7 +70,7 @@ Result<void> ModelTrial::save(Plan& plan, const std::filesystem::path& directory
     PROMTACT_ASSERT(!first);
     plan.file_systems.clear();
     plan.posix = true;
-    PROMTACT_TRY(write_file_atomic(directory / "crash.state", posix::encode(disk_.tree)));
+    PROMTACT_TRY(write_file_atomic(directory / "crash.state", crash_model::encode(disk_.tree)));
     PROMTACT_TRY(executor_.backend().save(directory));
     return save_outside(plan, outside_, directory);
 }
@@ -113,8 +113,8 @@ Result<Outcome> RealTrial::run_writer(std::uint64_t run, std::string& lines, con
     return outcome_of(Role::writer, has(1) ? writer.exit_code().value_or(0) : writer.exit_code());
 }
 
-Result<posix::Image> RealTrial::files() {
-    return posix::read_image(rig_.volume().data(), "data", plan_.memory_bytes);
+Result<crash_model::Image> RealTrial::files() {
+    return crash_model::read_image(rig_.volume().data(), "data", plan_.memory_bytes);
 }
 
 Result<void> RealTrial::save(Plan& plan, const std::filesystem::path& directory) {
@@ -124,4 +124,4 @@ Result<void> RealTrial::save(Plan& plan, const std::filesystem::path& directory)
     return save_outside(plan, rig_.outside_at_cut(), directory);
 }
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

@@ -11,7 +11,7 @@
 #include "executor_internal.hpp"
 #include "rig_internal.hpp"
 
-namespace promtact::durability {
+namespace promtact::powercut {
 
 /// A recording of the writer ends at this line, unless `load` asks for more than a second.
 inline constexpr std::uint64_t recorded_lines_max = 10'000;
@@ -29,7 +29,7 @@ enum class Check : std::uint8_t {
 /// The result of a check, and what its first command did to the files.
 struct Checked {
     Outcome outcome{};
-    posix::Recording recording{};
+    crash_model::Recording recording{};
     OutsideHistory outside{};
 };
 
@@ -45,7 +45,7 @@ class Trial {
     /// Adds the writer's lines, and then reboots without losing anything.
     virtual Result<Outcome>
     run_writer(std::uint64_t run, std::string& lines, const Enough& enough) = 0;
-    virtual Result<posix::Image> files() = 0;
+    virtual Result<crash_model::Image> files() = 0;
     /// Writes the disk and the files outside as of the crash, and names that disk in `plan`.
     virtual Result<void> save(Plan& plan, const std::filesystem::path& directory) = 0;
     /// The latest output of a command.
@@ -55,13 +55,13 @@ class Trial {
 /// On a state of the model.
 class ModelTrial final : public Trial {
   public:
-    ModelTrial(Executor& executor, posix::Image disk, sandbox::Layer outside)
+    ModelTrial(Executor& executor, crash_model::Image disk, sandbox::Layer outside)
         : executor_(executor), disk_(std::move(disk)), outside_(std::move(outside)) {}
 
     Result<Outcome> run_checker(std::uint64_t run, const std::string& lines) override;
     Result<Outcome>
     run_writer(std::uint64_t run, std::string& lines, const Enough& enough) override;
-    Result<posix::Image> files() override { return disk_; }
+    Result<crash_model::Image> files() override { return disk_; }
     Result<void> save(Plan& plan, const std::filesystem::path& directory) override;
     [[nodiscard]] std::filesystem::path log(Role role) const override {
         return executor_.log(role);
@@ -71,7 +71,7 @@ class ModelTrial final : public Trial {
 
   private:
     Executor& executor_;
-    posix::Image disk_;
+    crash_model::Image disk_;
     sandbox::Layer outside_;
 };
 
@@ -86,7 +86,7 @@ class RealTrial final : public Trial {
     Result<Outcome> run_checker(std::uint64_t run, const std::string& lines) override;
     Result<Outcome>
     run_writer(std::uint64_t run, std::string& lines, const Enough& enough) override;
-    Result<posix::Image> files() override;
+    Result<crash_model::Image> files() override;
     Result<void> save(Plan& plan, const std::filesystem::path& directory) override;
     [[nodiscard]] std::filesystem::path log(Role role) const override {
         return log_of(name_of(role));
@@ -103,4 +103,4 @@ class RealTrial final : public Trial {
 /// Of a command that has failed. An empty `code` means a timeout.
 std::string symptom_of(Role role, std::optional<int> code, std::chrono::nanoseconds timeout);
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

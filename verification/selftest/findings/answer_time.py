@@ -16,7 +16,7 @@ from pathlib import Path
 
 from published import cpu_clock
 
-EXAMPLES = Path(__file__).resolve().parents[2] / "examples/powercut"
+EXAMPLES = Path(__file__).resolve().parents[3] / "examples/powercut"
 # The starts of the line that answers, and the target for the ratio of the times.
 GOALS = {"sqlite-off": (("found in the model: ", "cause "), 0.1),
          "sqlite-extra": (("result: pass",), 0.5)}

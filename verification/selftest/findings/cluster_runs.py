@@ -26,7 +26,7 @@ def prepare(folder: Path, release: Release, program: str) -> str:
     if folder.exists():
         shutil.rmtree(folder)
     (folder / "bin").mkdir(parents=True)
-    for source in [*HERE.parents[1].glob("examples/chaos/*"), *HERE.glob("subjects/*")]:
+    for source in [*HERE.parents[2].glob("examples/chaos/*"), *HERE.glob("subjects/*")]:
         if source.is_file() and source.suffix != ".json":
             shutil.copy(source, folder)
     wrapper = folder / "bin" / (release.program or release.package)

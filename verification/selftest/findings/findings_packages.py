@@ -13,7 +13,7 @@ from findings_archive import Archive, Package, Unavailable, call
 # What a scenario's commands need besides the program under test.
 TOOLS = ("base-files", "coreutils", "dash", "python3")
 VERSIONS = "versions.tsv"
-SETUP = Path(__file__).resolve().parents[2] / ".ci/setup"
+SETUP = Path(__file__).resolve().parents[3] / ".ci/setup"
 
 
 def archive_for(root: Path) -> Archive:

@@ -9,7 +9,7 @@ import tempfile
 import unittest
 from pathlib import Path
 
-FINDINGS = Path(__file__).resolve().parents[2] / "examples/findings"
+FINDINGS = Path(__file__).resolve().parents[3] / "examples/findings"
 ARGUMENTS = {"nats_batch": ["ext4"], "nats_recovery": ["block"], "rocksdb_wal": ["ext4"],
              "redis": ["missing"]}
 

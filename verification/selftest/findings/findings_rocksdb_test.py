@@ -7,7 +7,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-EXAMPLES = Path(__file__).resolve().parents[2] / "examples"
+EXAMPLES = Path(__file__).resolve().parents[3] / "examples"
 # That release has the first bug, predates the second, and lacks the option of the third.
 EXPECTED = {"ingest": (1, "open: Corruption"), "set_options": (0, "open: OK"),
             "reused_manifest": (2, "reuse_manifest_on_open")}

@@ -26,7 +26,7 @@ from findings_archive import Unavailable
 from findings_packages import host_version, install_on_host
 from findings_pins import Versions, npm_version, sid_version
 
-TREE = Path(__file__).resolve().parents[2]
+TREE = Path(__file__).resolve().parents[3]
 EXAMPLES = TREE / "examples"
 FOLDERS = [EXAMPLES / "chaos", EXAMPLES / "powercut", *EXAMPLES.glob("findings/*/")]
 ROOTS = TREE / "build/findings"  # where the scenarios look for them

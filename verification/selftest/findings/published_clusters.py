@@ -124,7 +124,7 @@ def parse(bugs: dict[str, Bug]) -> argparse.Namespace:
     action = parser.add_mutually_exclusive_group(required=True)
     action.add_argument("--promtact", help="the binary to run")
     action.add_argument("--table", action="store_true", help="only generate the page")
-    parser.add_argument("--cache", type=Path, default=HERE.parents[1] / "build/published",
+    parser.add_argument("--cache", type=Path, default=HERE.parents[2] / "build/published",
                         help="for the releases, and the reports in runs/ (build/published)")
     parser.add_argument("--steps", type=lambda text: tuple(text.split(",")), default=tuple(STEPS),
                         help=f"comma-separated prefixes of {', '.join(STEPS)} (all)")

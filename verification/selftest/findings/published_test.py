@@ -59,7 +59,7 @@ class Decisions(unittest.TestCase):
     def test_the_figure_beside_the_flag_is_the_recorded_one(self):
         figure = re.search(r"`--quick`, causes named: (\d+ of \d+)", published.PAGE.read_text())[1]
         for name in ("harness/commands/powercut/powercut.cpp", "docs/powercut/reference.md"):
-            self.assertIn(f"names {figure} ", (published.HERE.parents[1] / name).read_text())
+            self.assertIn(f"names {figure} ", (published.HERE.parents[2] / name).read_text())
 
 
 class Command(unittest.TestCase):

@@ -10,7 +10,7 @@
 # Exits 0 if they agree, and 1 if not. The last reports stay in build/arm64/compared.
 set -euo pipefail
 (($# >= 2)) || { sed -n '5,10s/^# \?//p' "$0" >&2; exit 2; }
-top=$(realpath "$(dirname "$0")/../..")
+top=$(realpath "$(dirname "$0")/../../..")
 native_file=$(realpath "$1")
 arm64_file=$(realpath "$2")
 scenarios=("${@:3}")

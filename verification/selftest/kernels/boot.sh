@@ -17,7 +17,7 @@ trap 'exit 125' ERR
 [[ $# == [34] && $1 =~ ^(amd64|arm64)-(5\.10|6\.1|6\.12)$ ]] || { sed -n '5,14s/^# \?//p' "$0" >&2; exit 2; }
 export PATH=$PATH:/usr/sbin:/sbin
 here=$(dirname "$(realpath "$0")")
-guests=$(realpath -m "${GUESTS:-$here/../../build/kernels/guests}")
+guests=$(realpath -m "${GUESTS:-$here/../../../build/kernels/guests}")
 guest=$1 architecture=${1%-*}
 
 # These CPUs lack what is slowest to emulate: wide vectors and pointer authentication.

@@ -22,7 +22,7 @@ from guest import CELLS, EVERYWHERE, HARDWARE_GUESTS, SETUPS
 from page import page
 
 HERE = Path(__file__).resolve().parent
-ROOT = HERE.parents[1]
+ROOT = HERE.parents[2]
 
 
 def prepare_share(share: Path, native: Path, cells: list[str]) -> None:

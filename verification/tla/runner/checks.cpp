@@ -13,7 +13,7 @@
 #include <promtact/base/text/user_text.hpp>
 #include <promtact/tla/checks.hpp>
 
-namespace promtact::model {
+namespace promtact::tla {
 namespace {
 
 constexpr std::pair<const char*, const char*> core_mutants[] = {
@@ -111,4 +111,4 @@ std::string specification_hash(const Specification& files, const Check& check) {
         sha256(files.at("Raft.tla") + files.at(check.root_module()) + files.at(check.config)));
 }
 
-} // namespace promtact::model
+} // namespace promtact::tla

@@ -18,7 +18,7 @@
 
 #include "test_paths.hpp"
 
-namespace promtact::model {
+namespace promtact::tla {
 namespace model_test {
 
 namespace fs = std::filesystem;
@@ -257,4 +257,4 @@ TEST(TlaResults, EveryCheckPassedOnTheCurrentSpecification) {
 }
 
 } // namespace model_test
-} // namespace promtact::model
+} // namespace promtact::tla

@@ -7,7 +7,7 @@
 #include <promtact/base/text/json_writer.hpp>
 #include <promtact/tla/report.hpp>
 
-namespace promtact::model {
+namespace promtact::tla {
 namespace {
 
 void write_counts(JsonWriter& json, const Outcome& outcome) {
@@ -99,4 +99,4 @@ report_json(std::span<const Outcome> outcomes, const Tlc& tlc, const RunOptions&
     return json.finish();
 }
 
-} // namespace promtact::model
+} // namespace promtact::tla

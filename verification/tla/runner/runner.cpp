@@ -19,7 +19,7 @@
 #include <promtact/tla/runner.hpp>
 #include <promtact/tla/traces.hpp>
 
-namespace promtact::model {
+namespace promtact::tla {
 namespace {
 
 namespace fs = std::filesystem;
@@ -211,4 +211,4 @@ Result<Outcome> run_check(
     return outcome;
 }
 
-} // namespace promtact::model
+} // namespace promtact::tla

@@ -6,7 +6,7 @@
 #include <promtact/base/text.hpp>
 #include <promtact/tla/tlc_output.hpp>
 
-namespace promtact::model {
+namespace promtact::tla {
 namespace {
 
 constexpr std::size_t excerpt_bytes = 1200;
@@ -111,4 +111,4 @@ Result<TlcReport> parse_tlc(std::string_view output) {
     return report;
 }
 
-} // namespace promtact::model
+} // namespace promtact::tla

@@ -11,7 +11,7 @@
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size);
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
     const std::string text(data, data + size);
-    const auto report = promtact::model::parse_tlc(text + "\nError: Deadlock reached.\n" + text);
+    const auto report = promtact::tla::parse_tlc(text + "\nError: Deadlock reached.\n" + text);
     PROMTACT_ASSERT(!report || (!report->exhaustive() && !report->violations.empty()));
     return 0;
 }

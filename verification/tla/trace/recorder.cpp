@@ -10,7 +10,7 @@
 
 #include <promtact/raft/configuration_entry.hpp>
 
-namespace promtact::model {
+namespace promtact::tla {
 namespace {
 
 using raft::MessageType;
@@ -190,4 +190,4 @@ Recorder::line(std::uint64_t seed, bool pre_vote, const raft::Configuration& fir
            '\n';
 }
 
-} // namespace promtact::model
+} // namespace promtact::tla

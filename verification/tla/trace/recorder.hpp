@@ -13,7 +13,7 @@
 
 #include <promtact/raft/core.hpp>
 
-namespace promtact::model {
+namespace promtact::tla {
 
 class Recorder {
   public:
@@ -59,4 +59,4 @@ class Recorder {
     std::string events_{};
 };
 
-} // namespace promtact::model
+} // namespace promtact::tla

@@ -10,12 +10,12 @@
 
 #include <promtact/base/choice.hpp>
 #include <promtact/engine/engine.hpp>
-#include <promtact/tla/traces.hpp>
 #include <promtact/raft/memory_store.hpp>
+#include <promtact/tla/traces.hpp>
 
 #include "recorder.hpp"
 
-namespace promtact::model {
+namespace promtact::tla {
 namespace {
 
 constexpr std::uint32_t node_count = 5; // Nodes in RaftTrace.cfg
@@ -259,4 +259,4 @@ Result<std::string> export_traces(std::uint64_t first_seed, std::uint64_t runs) 
     return lines;
 }
 
-} // namespace promtact::model
+} // namespace promtact::tla

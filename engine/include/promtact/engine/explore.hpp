@@ -15,9 +15,9 @@
 #include <utility>
 #include <vector>
 
+#include <promtact/engine/hooks.hpp>
 #include <promtact/engine/search/explore_verdict.hpp>
 #include <promtact/engine/search/fingerprint_set.hpp>
-#include <promtact/engine/hooks.hpp>
 #include <promtact/engine/search/search_space.hpp>
 
 namespace promtact::engine {

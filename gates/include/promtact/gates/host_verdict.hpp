@@ -15,8 +15,8 @@
 #include <string_view>
 #include <vector>
 
-#include <promtact/base/text/json_writer.hpp>
 #include <promtact/base/result.hpp>
+#include <promtact/base/text/json_writer.hpp>
 #include <promtact/gates/check.hpp>
 #include <promtact/gates/diagnosis.hpp>
 #include <promtact/gates/host_facts.hpp>

@@ -9,8 +9,8 @@
 #include <utility>
 #include <vector>
 
-#include "sim/oracles/audit.hpp"
 #include "rewind.hpp"
+#include "sim/oracles/audit.hpp"
 #include "sim/world.hpp"
 
 namespace promtact::service_sim {

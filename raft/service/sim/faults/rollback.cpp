@@ -6,9 +6,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "copies.hpp"
 #include "disk/witness_file.hpp"
 #include "sim/admin.hpp"
-#include "copies.hpp"
 #include "sim/oracles/durability.hpp"
 
 namespace promtact::service_sim {

@@ -11,9 +11,9 @@
 #include <promtact/wal/scan.hpp>
 #include <promtact/wal/snapshot_store.hpp>
 
+#include "copies.hpp"
 #include "disk/witness_file.hpp"
 #include "sim/admin.hpp"
-#include "copies.hpp"
 
 namespace promtact::service_sim {
 namespace {

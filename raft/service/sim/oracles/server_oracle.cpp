@@ -17,11 +17,11 @@ constexpr std::string_view founding_property = "an empty founder first asks the 
 
 } // namespace
 
-void Conduct::violate(std::string_view property, std::string_view text) const {
+void ServerOracle::violate(std::string_view property, std::string_view text) const {
     world_.violate(property, ("member " + std::to_string(options_.id) + " ").append(text));
 }
 
-void Conduct::on_start(const wire::NodeStatus& node, bool empty) {
+void ServerOracle::on_start(const wire::NodeStatus& node, bool empty) {
     const wire::NodeConfig& self = *options_.cluster.find(options_.id);
     waiting_ = !self.join && (empty || node.term == 0);
     if (waiting_ && options_.cluster.founded) violate(founding_property, "starts although founded");
@@ -29,7 +29,7 @@ void Conduct::on_start(const wire::NodeStatus& node, bool empty) {
         if (other.peer != self.peer) unanswered_.insert(other.id);
 }
 
-void Conduct::on_tick(const service::Network& network) {
+void ServerOracle::on_tick(const service::Network& network) {
     const std::uint64_t waited = ticks_++;
     acknowledged_.push_back(world_.acknowledged);
     if (acknowledged_.size() > 4 * election_ticks) acknowledged_.pop_front();
@@ -51,14 +51,14 @@ void Conduct::on_tick(const service::Network& network) {
     waiting_ = founder || (!unanswered_.empty() && waited < (silent ? 60 : 4) * election_ticks);
 }
 
-void Conduct::on_message(const wire::Frame& frame) {
+void ServerOracle::on_message(const wire::Frame& frame) {
     if (frame.kind != wire::FrameKind::message) return;
     heard_ = ticks_;
     if (waiting_ && !led_)
         led_ = wire::decode_message(frame.payload)->type >= raft::MessageType::append;
 }
 
-void Conduct::on_send(const wire::Bytes& frames) const {
+void ServerOracle::on_send(const wire::Bytes& frames) const {
     using Type = raft::MessageType;
     const bool founding = waiting_ && !led_;
     if (!founding && (!condition_.swapped || swapped_ticks_ < 2)) return;
@@ -76,26 +76,26 @@ void Conduct::on_send(const wire::Bytes& frames) const {
     }
 }
 
-void Conduct::on_request(ConnectionId client, bool backup) {
+void ServerOracle::on_request(ConnectionId client, bool backup) {
     const auto limit = options_.cluster.request_timeout / options_.cluster.tick;
     // A piece of a backup waits for the disk, however long that takes.
     pending_.push_back(
         {client, backup ? ~std::uint64_t{0} : ticks_ + static_cast<std::uint64_t>(limit) + 4});
 }
 
-void Conduct::on_response(ConnectionId client) {
+void ServerOracle::on_response(ConnectionId client) {
     const auto found = std::ranges::find(pending_, client, &Pending::client);
     if (found == pending_.end())
         return violate("a request gets one readable response", "answers twice");
     pending_.erase(found);
 }
 
-bool Conduct::harmed() const {
+bool ServerOracle::harmed() const {
     return condition_.damaged || condition_.swapped || condition_.tampered || harm_.failed ||
            harm_.misread || harm_.snapshot_failed;
 }
 
-void Conduct::blame_files(std::string_view reached) const {
+void ServerOracle::blame_files(std::string_view reached) const {
     world_.reach(reached);
     if (!harmed()) {
         violate(
@@ -103,7 +103,7 @@ void Conduct::blame_files(std::string_view reached) const {
     }
 }
 
-void Conduct::on_event(service::Event event) {
+void ServerOracle::on_event(service::Event event) {
     using service::Event;
     switch (event) {
     case Event::refused_as_copy:
@@ -136,13 +136,13 @@ void Conduct::on_event(service::Event event) {
     PROMTACT_UNREACHABLE();
 }
 
-void Conduct::on_log(LogLevel level, std::string_view text) const {
+void ServerOracle::on_log(LogLevel level, std::string_view text) const {
     if (level == LogLevel::error && !harmed() && world_.skewed == 0 && !world_.flawed &&
         !condition_.clone)
         violate("a healthy member logs no error", text);
 }
 
-void Conduct::on_status(
+void ServerOracle::on_status(
     const wire::NodeStatus& node, const std::map<std::uint64_t, std::string>& peers) {
     const auto votes = [&node](const wire::Member& one) {
         return !one.learner && one.id != node.id;
@@ -176,7 +176,7 @@ void Conduct::on_status(
     }
 }
 
-void Conduct::check_promptness(std::uint64_t confirmed) const {
+void ServerOracle::check_promptness(std::uint64_t confirmed) const {
     if (acknowledged_.size() < 4 * election_ticks || confirmed >= acknowledged_.front()) return;
     violate(
         "a ready member answers promptly",
@@ -184,7 +184,7 @@ void Conduct::check_promptness(std::uint64_t confirmed) const {
             std::to_string(acknowledged_.front()) + " was acknowledged 4 election timeouts ago");
 }
 
-void Conduct::check_founding(
+void ServerOracle::check_founding(
     const wire::NodeStatus& node, const std::map<std::uint64_t, std::string>& peers) const {
     const bool says_so = node.problem.find("before founding") != std::string::npos;
     if (says_so && (!waiting_ || node.term != 0))
@@ -196,7 +196,7 @@ void Conduct::check_founding(
         violate(founding_property, "is a " + node.role + " before they have answered");
 }
 
-void Conduct::check_readiness(const wire::NodeStatus& node) const {
+void ServerOracle::check_readiness(const wire::NodeStatus& node) const {
     if (!node.ready) return;
     constexpr std::string_view property = "a member is ready only while it can serve";
     const auto self = std::ranges::find(node.members, node.id, &wire::Member::id);
@@ -213,7 +213,7 @@ void Conduct::check_readiness(const wire::NodeStatus& node) const {
 
 /// The log and the snapshots have the addresses of all members that joined. Those of founders come
 /// from the file, which may have dropped them, or from their hellos.
-void Conduct::check_addresses(
+void ServerOracle::check_addresses(
     const wire::NodeStatus& node, const std::map<std::uint64_t, std::string>& peers) const {
     constexpr std::string_view property = "a member knows the addresses of the others";
     const bool removed = node.role == "removed";

@@ -41,10 +41,10 @@ struct Condition {
     std::uint64_t excused = 0;  // the run may have destroyed its entries up to this index
 };
 
-class Conduct {
+class ServerOracle {
   public:
     /// Lifetime: the arguments outlive it.
-    Conduct(
+    ServerOracle(
         const World& world, const service::ServerOptions& options, const Condition& condition,
         const Drive::Harm& harm)
         : world_(world), options_(options), condition_(condition), harm_(harm) {}

@@ -8,7 +8,7 @@
 
 /// Calls `inspect` while the volume is mounted, and returns an exit code.
 extern "C" [[gnu::visibility("default")]] int with_volume(const char* where, void (*inspect)()) {
-    using namespace promtact::powercut;
+    using namespace promtact::block;
     if (const auto host = check_host(FileSystem::ext4); !host) {
         std::puts(host.error().context.c_str());
         return 77;

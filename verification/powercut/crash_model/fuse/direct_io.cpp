@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include "recorder/threads_internal.hpp"
 #include "direct_io_internal.hpp"
+#include "recorder/threads_internal.hpp"
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 
 DirectIo::Kind DirectIo::classify(const Range& range, int thread) {
     constexpr std::uint64_t alignment = 512;
@@ -46,4 +46,4 @@ void DirectIo::drain(Inode inode) {
     }
 }
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

@@ -13,7 +13,7 @@
 
 #include "recorder/recorder_internal.hpp"
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 
 /// Belongs to the server's thread.
 class DirectIo {
@@ -39,4 +39,4 @@ class DirectIo {
     std::multimap<Clock::time_point, std::pair<Inode, std::function<void()>>> in_flight_{};
 };
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

@@ -24,11 +24,11 @@
 #include <promtact/base/bytes.hpp>
 #include <promtact/crash_model/model.hpp>
 
+#include "file_calls_internal.hpp"
 #include "recorder/ext4_rules_internal.hpp"
 #include "recorder/threads_internal.hpp"
-#include "file_calls_internal.hpp"
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 
 struct FileCalls::Session {
     Session(Recorder& owner, StoreBarrier& stores) : recorder(owner), barrier(stores) {}
@@ -638,4 +638,4 @@ void FileCalls::release() {
     if (session_->held != nullptr) ::fuse_reply_err(std::exchange(session_->held, nullptr), EIO);
 }
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

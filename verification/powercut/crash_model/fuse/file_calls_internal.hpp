@@ -6,11 +6,11 @@
 
 #include <memory>
 
-#include "recorder/recorder_internal.hpp"
 #include "direct_io_internal.hpp"
+#include "recorder/recorder_internal.hpp"
 #include "store_barrier_internal.hpp"
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 
 /// Belongs to the server's thread.
 class FileCalls {
@@ -41,4 +41,4 @@ class FileCalls {
     std::unique_ptr<Session> session_;
 };
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

@@ -22,13 +22,13 @@
 
 #include <fmt/format.h>
 
-#include <promtact/base/os/list_directory.hpp>
 #include <promtact/base/numbers.hpp>
+#include <promtact/base/os/list_directory.hpp>
 
 #include "file_calls_internal.hpp"
 #include "sync_calls_internal.hpp"
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 namespace {
 
 // ThreadSanitizer knows a descriptor only by its number. Under it, each private table therefore
@@ -317,4 +317,4 @@ void Mount::serve_all(std::chrono::milliseconds wait) {
     state_->syncs->serve_all(wait, state_->root_lock);
 }
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

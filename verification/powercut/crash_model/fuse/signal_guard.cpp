@@ -21,10 +21,10 @@
 #include <fmt/format.h>
 #include <linux/audit.h>
 
-#include <promtact/trace/ignored_signals.hpp>
-#include <promtact/base/os/list_directory.hpp>
-#include <promtact/base/numbers.hpp>
 #include <promtact/base/host/procfs.hpp>
+#include <promtact/base/numbers.hpp>
+#include <promtact/base/os/list_directory.hpp>
+#include <promtact/trace/ignored_signals.hpp>
 #include <promtact/trace/registers.hpp>
 #include <promtact/trace/seccomp_filter.hpp>
 #include <promtact/trace/tracee.hpp>
@@ -34,7 +34,7 @@
 #include "recorder/watched_calls_internal.hpp"
 #include "signal_guard_internal.hpp"
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 namespace {
 
 constexpr int wake_tracer = SIGURG; // ignored by default, so a handler changes little
@@ -259,4 +259,4 @@ void SignalGuard::reset(std::unique_ptr<StoreStepper> stepper) {
     unguarded_.clear();
 }
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

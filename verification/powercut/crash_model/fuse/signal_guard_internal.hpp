@@ -15,7 +15,7 @@
 
 #include "store_stepper_internal.hpp"
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 
 /// Used by the thread that serves the listener, while the given call waits for its answer.
 class SignalGuard {
@@ -50,4 +50,4 @@ class SignalGuard {
     std::map<int, std::uint64_t> last_ids_{};  // by listener
 };
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

@@ -20,7 +20,7 @@
 
 #include "store_barrier_internal.hpp"
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 namespace {
 
 template <class Part>
@@ -190,4 +190,4 @@ std::vector<std::string> StoreBarrier::released() {
     return std::exchange(released_, {});
 }
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

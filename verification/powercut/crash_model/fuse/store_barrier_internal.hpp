@@ -20,7 +20,7 @@
 #include <promtact/base/unique_fd.hpp>
 #include <promtact/crash_model/tree.hpp>
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 
 /// Any thread may use it. Write-back waits for the server, so it has a thread of its own.
 class StoreBarrier {
@@ -82,4 +82,4 @@ class StoreBarrier {
     std::thread thread_{};
 };
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

@@ -14,7 +14,7 @@
 
 #include "store_barrier_internal.hpp"
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 namespace store_barrier_test {
 
 std::string request(std::uint32_t opcode, Inode inode, std::uint32_t attributes = FATTR_SIZE) {
@@ -50,4 +50,4 @@ TEST(PosixStoreBarrier, HoldsNothingThatWriteBackMayWaitFor) {
 }
 
 } // namespace store_barrier_test
-} // namespace promtact::posix
+} // namespace promtact::crash_model

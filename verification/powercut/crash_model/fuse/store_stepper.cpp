@@ -15,7 +15,7 @@
 
 #include "store_stepper_internal.hpp"
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 namespace {
 
 // A step that stores nothing takes about a tenth of the time of one that does.
@@ -122,4 +122,4 @@ bool StoreStepper::take(int thread, int status) {
     return true;
 }
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

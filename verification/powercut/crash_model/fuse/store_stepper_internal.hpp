@@ -17,7 +17,7 @@
 
 #include "recorder/recorder_internal.hpp"
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 
 /// Any thread may use it.
 class StoreStepper {
@@ -56,4 +56,4 @@ class StoreStepper {
     bool passes_next_fault_ = false;
 };
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

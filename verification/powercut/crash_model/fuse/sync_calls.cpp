@@ -27,7 +27,7 @@
 #include "recorder/watched_calls_internal.hpp"
 #include "sync_calls_internal.hpp"
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 
 Result<void> check_host() {
     if (::geteuid() != 0) return Error{Errc::denied, 0, "recording file operations needs root"};
@@ -369,4 +369,4 @@ void SyncCalls::serve_all(std::chrono::milliseconds wait, std::mutex& root_lock)
         listeners_.push_back(std::move(listener));
 }
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

@@ -21,7 +21,7 @@
 #include "signal_guard_internal.hpp"
 #include "store_barrier_internal.hpp"
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 
 /// Used by the thread that waits for the program, because it calls into the mount itself.
 class SyncCalls {
@@ -83,4 +83,4 @@ class SyncCalls {
     Clock::time_point next_write_back_{};
 };
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

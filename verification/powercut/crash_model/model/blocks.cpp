@@ -7,7 +7,7 @@
 #include <promtact/crash_model/blocks.hpp>
 #include <promtact/crash_model/model.hpp>
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 namespace {
 
 // The end of the blocks of an extent that touches the block with `offset`. 0 if there is none.
@@ -86,4 +86,4 @@ void apply_to_file(Node& file, const Op& op) {
     if (op.call != Call::reserve) apply_data(file.content, op);
 }
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

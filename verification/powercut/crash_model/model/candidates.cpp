@@ -13,7 +13,7 @@
 #include "hazard_states_internal.hpp"
 #include "shapes_internal.hpp"
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 namespace {
 
 constexpr std::size_t shapes_max = 24; // at one point, the most recent ones are lost singly
@@ -260,4 +260,4 @@ Crash crash_of(const Model& model, const Candidate& candidate, std::uint64_t see
     return crash;
 }
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

@@ -11,7 +11,7 @@
 #include <promtact/base/assert.hpp>
 #include <promtact/crash_model/cause.hpp>
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 namespace {
 
 std::string plain(std::string_view text) {
@@ -423,4 +423,4 @@ std::string remedy(const Model& model, const Cause& cause) {
             : "");
 }
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

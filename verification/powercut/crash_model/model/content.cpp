@@ -8,7 +8,7 @@
 #include <promtact/base/assert.hpp>
 #include <promtact/crash_model/content.hpp>
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 namespace {
 
 bool same_bytes(const Extent& one, const Extent& other) {
@@ -129,4 +129,4 @@ bool operator==(const Content& one, const Content& other) {
                one.slice(0, one.size()), [&](const Extent& part) { return other.holds(part); });
 }
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

@@ -12,7 +12,7 @@
 #include <promtact/base/assert.hpp>
 #include <promtact/crash_model/model.hpp>
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 namespace {
 
 // What the disk has of one file, where that differs from the page cache.
@@ -187,4 +187,4 @@ Image Model::image(const Crash& crash) const {
     return image;
 }
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

@@ -13,7 +13,7 @@
 #include <promtact/crash_model/cause.hpp>
 #include <promtact/crash_model/draw.hpp>
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 namespace draw {
 namespace {
 
@@ -122,4 +122,4 @@ std::vector<std::string> describe_losses(const Model& model, const Crash& crash)
     return lines;
 }
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

@@ -8,7 +8,7 @@
 
 #include "script_internal.hpp"
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 namespace draw_test {
 
 TEST(PosixDraw, LosesOnlyWhatIsPendingAndNearlyAlwaysSomething) {
@@ -81,4 +81,4 @@ TEST(PosixDraw, TheWritesToOneFileTakeOneLine) {
 }
 
 } // namespace draw_test
-} // namespace promtact::posix
+} // namespace promtact::crash_model

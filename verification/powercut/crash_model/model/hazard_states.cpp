@@ -8,7 +8,7 @@
 
 #include "hazard_states_internal.hpp"
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 namespace {
 
 // Linux looks for a fatal signal before it copies each page into the cache.
@@ -168,4 +168,4 @@ Crash dropped_by_sync(const Model& model, const Candidate& candidate) {
     return crash;
 }
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

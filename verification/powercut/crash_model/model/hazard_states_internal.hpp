@@ -6,9 +6,9 @@
 
 #include <promtact/crash_model/candidates.hpp>
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 
 Crash killed_write(const Model& model, const Candidate& candidate, std::uint64_t draw);
 Crash dropped_by_sync(const Model& model, const Candidate& candidate);
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

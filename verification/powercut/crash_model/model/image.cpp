@@ -14,7 +14,7 @@
 #include <promtact/base/crc32c.hpp>
 #include <promtact/crash_model/image.hpp>
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 namespace {
 
 constexpr std::string_view first_line = "promtact-state/1\n";
@@ -178,4 +178,4 @@ Result<Image> decode(std::string_view bytes) {
     return image;
 }
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

@@ -7,7 +7,7 @@
 
 #include <promtact/crash_model/cause.hpp>
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 namespace {
 
 // The directory operations that a later sync of something else takes along.
@@ -78,4 +78,4 @@ Crash on_linux(const Model& model, const Crash& crash) {
     return model.closed(result);
 }
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

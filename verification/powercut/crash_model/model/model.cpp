@@ -14,7 +14,7 @@
 
 #include "shapes_internal.hpp"
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 namespace {
 
 constexpr Index snapshots_max = 32;
@@ -325,4 +325,4 @@ bool Model::pending(Index index, Index point) const {
            acknowledged(point) > acknowledged(facts.source_synced_at);
 }
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

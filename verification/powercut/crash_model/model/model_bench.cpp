@@ -14,7 +14,7 @@
 
 #include "script_internal.hpp"
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 namespace {
 
 // A synced log that rotates, pages that are synced at checkpoints, and a file that never is.
@@ -70,4 +70,4 @@ void analyse(benchmark::State& state) {
 BENCHMARK(analyse)->Arg(2'000)->Arg(20'000)->Unit(benchmark::kMillisecond);
 
 } // namespace
-} // namespace promtact::posix
+} // namespace promtact::crash_model

@@ -16,7 +16,7 @@
 
 #include "script_internal.hpp"
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 namespace model_test {
 
 using Files = std::map<std::string, std::string>;
@@ -421,4 +421,4 @@ TEST(PosixState, IsSavedExactlyAndRefusesEveryFlippedByte) {
 }
 
 } // namespace model_test
-} // namespace promtact::posix
+} // namespace promtact::crash_model

@@ -11,7 +11,7 @@
 #include <promtact/base/assert.hpp>
 #include <promtact/crash_model/observe.hpp>
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 namespace {
 
 // Goes back from the crash. An operation is lost if the disk lacks its effect, unless a later one
@@ -152,4 +152,4 @@ bool shows(const Model& model, const Crash& observed, const Cause& cause) {
     });
 }
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

@@ -12,7 +12,7 @@
 
 #include "script_internal.hpp"
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 namespace observe_test {
 
 Crash observe(const Model& model, const Crash& crash) {
@@ -69,4 +69,4 @@ TEST(PosixObserve, ALossOfSomethingElseShowsNoCause) {
 }
 
 } // namespace observe_test
-} // namespace promtact::posix
+} // namespace promtact::crash_model

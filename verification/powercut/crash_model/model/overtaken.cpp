@@ -12,7 +12,7 @@
 #include <promtact/crash_model/candidates.hpp>
 #include <promtact/crash_model/hash.hpp>
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 namespace {
 
 struct Overtaken {
@@ -99,4 +99,4 @@ void enumerate_overtaken(
     enumerate_published(model, first, visit);
 }
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

@@ -10,7 +10,7 @@
 
 #include "shapes_internal.hpp"
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 namespace {
 
 // Visits what follows the first line. A step is a call on a kind of file, with the call before it,
@@ -118,4 +118,4 @@ void Turnover::add(const Model& model, Index from) {
     }
 }
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

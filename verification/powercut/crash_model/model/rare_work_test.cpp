@@ -6,7 +6,7 @@
 
 #include "script_internal.hpp"
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 namespace rare_work_test {
 
 using testing::ElementsAre;
@@ -88,4 +88,4 @@ TEST(PosixRareWork, ALogMayStartUnderATemporaryName) {
 }
 
 } // namespace rare_work_test
-} // namespace promtact::posix
+} // namespace promtact::crash_model

@@ -13,7 +13,7 @@
 #include <promtact/base/os/list_directory.hpp>
 #include <promtact/crash_model/image.hpp>
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 namespace {
 
 class ImageReader {
@@ -127,4 +127,4 @@ Result<Image> read_image(
     return std::move(reader.image);
 }
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

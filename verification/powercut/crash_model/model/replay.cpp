@@ -12,7 +12,7 @@
 
 #include <promtact/crash_model/image.hpp>
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 namespace {
 
 Result<void> replayed(bool succeeded, const char* call) {
@@ -257,4 +257,4 @@ Result<void> Replayer::start_write_back(Inode inode, std::uint64_t offset, std::
     return write_range(reopen(inode, O_RDONLY), offset, length, SYNC_FILE_RANGE_WRITE);
 }
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

@@ -15,7 +15,7 @@
 
 #include <promtact/crash_model/model.hpp>
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 
 class Script {
   public:
@@ -114,4 +114,4 @@ inline std::map<std::string, std::string> contents(const Tree& tree) {
     return files;
 }
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

@@ -8,7 +8,7 @@
 
 #include "shapes_internal.hpp"
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 namespace {
 
 // Beyond this many in one directory, names are taken for random.
@@ -48,4 +48,4 @@ std::uint64_t PathPatterns::of(std::string_view path) {
     return pattern;
 }
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

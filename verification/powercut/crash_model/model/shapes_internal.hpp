@@ -12,7 +12,7 @@
 
 #include <promtact/crash_model/hash.hpp>
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 
 /// Gives paths that differ only in numbers, hashes or random letters the same value.
 class PathPatterns {
@@ -23,4 +23,4 @@ class PathPatterns {
     std::map<std::uint64_t, std::set<std::string>> names_{}; // by directory and extension
 };
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

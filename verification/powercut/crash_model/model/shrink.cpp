@@ -9,7 +9,7 @@
 #include <promtact/base/assert.hpp>
 #include <promtact/crash_model/cause.hpp>
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 namespace {
 
 // The truncation to 0 bytes with which the culprit's change rewrites its file. If that change only
@@ -329,4 +329,4 @@ Cause blame_error(const Model& model, const Crash& found, Cause cause) {
     return cause;
 }
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

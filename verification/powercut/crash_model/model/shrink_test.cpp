@@ -11,7 +11,7 @@
 
 #include "script_internal.hpp"
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 namespace shrink_test {
 
 using Files = std::map<std::string, std::string>;
@@ -161,4 +161,4 @@ TEST(PosixShrink, NamesAFailedSyncAfterWhichNothingWasWritten) {
 }
 
 } // namespace shrink_test
-} // namespace promtact::posix
+} // namespace promtact::crash_model

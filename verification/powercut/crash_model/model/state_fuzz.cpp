@@ -15,10 +15,10 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     bytes.append(reinterpret_cast<const char*>(data), size);
     std::array<std::byte, 8> checksum{};
     store_le<std::uint64_t>(checksum, 0, crc32c(bytes_of(bytes)));
-    const auto image = posix::decode(bytes.append(text_of(checksum)));
+    const auto image = crash_model::decode(bytes.append(text_of(checksum)));
     if (!image) return 0;
-    const std::string saved = posix::encode(image->tree);
-    const auto again = posix::decode(saved);
-    PROMTACT_ASSERT(again && posix::encode(again->tree) == saved);
+    const std::string saved = crash_model::encode(image->tree);
+    const auto again = crash_model::decode(saved);
+    PROMTACT_ASSERT(again && crash_model::encode(again->tree) == saved);
     return 0;
 }

@@ -11,7 +11,7 @@
 #include <promtact/crash_model/blocks.hpp>
 #include <promtact/crash_model/tree.hpp>
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 
 Name Name::of(std::string_view text) noexcept {
     // A positive offset, above those of "." and "..".
@@ -162,4 +162,4 @@ void Tree::walk(
     }
 }
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

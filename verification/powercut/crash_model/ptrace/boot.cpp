@@ -11,11 +11,11 @@
 
 #include <promtact/base/os/read_file.hpp>
 
-#include "recorder/ext4_rules_internal.hpp"
 #include "boot_internal.hpp"
 #include "real_tree_internal.hpp"
+#include "recorder/ext4_rules_internal.hpp"
 
-namespace promtact::posix::traced {
+namespace promtact::crash_model::traced {
 namespace {
 
 constexpr std::string_view shared_memory_directory = "/dev/shm";
@@ -250,4 +250,4 @@ void Boot::record_stores() {
     delay_ = delay_.load() + (std::chrono::steady_clock::now() - began);
 }
 
-} // namespace promtact::posix::traced
+} // namespace promtact::crash_model::traced

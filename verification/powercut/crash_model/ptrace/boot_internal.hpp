@@ -4,11 +4,11 @@
 // What the handlers of calls share during one recording.
 #pragma once
 
-#include "recorder/recorder_internal.hpp"
 #include "places_internal.hpp"
+#include "recorder/recorder_internal.hpp"
 #include "traced_directory_internal.hpp"
 
-namespace promtact::posix::traced {
+namespace promtact::crash_model::traced {
 
 /// Where programs may write.
 struct Layout {
@@ -133,4 +133,4 @@ class Boot {
     std::map<Inode, bool> stores_seen_{}; // for each file with a writable mapping
 };
 
-} // namespace promtact::posix::traced
+} // namespace promtact::crash_model::traced

@@ -13,7 +13,7 @@
 
 #include "call_table_internal.hpp"
 
-namespace promtact::posix::traced {
+namespace promtact::crash_model::traced {
 namespace {
 
 constexpr std::uint32_t last_known_number = 462; // mseal; the next ones change attributes
@@ -87,4 +87,4 @@ trace::SeccompProgram filter_for(const Extras& extras) {
     return filter.compile();
 }
 
-} // namespace promtact::posix::traced
+} // namespace promtact::crash_model::traced

@@ -7,7 +7,7 @@
 #include <promtact/trace/seccomp_filter.hpp>
 #include <promtact/trace/system_calls.hpp>
 
-namespace promtact::posix::traced {
+namespace promtact::crash_model::traced {
 
 using trace::FileArgument;
 using Kind = trace::CallKind;
@@ -27,4 +27,4 @@ bool is_lock_command(int command);
 /// Also stops every call of another architecture. Calls that are newer than the table get ENOSYS.
 trace::SeccompProgram filter_for(const Extras& extras);
 
-} // namespace promtact::posix::traced
+} // namespace promtact::crash_model::traced

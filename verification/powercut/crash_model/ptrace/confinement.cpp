@@ -15,7 +15,7 @@
 
 #include "confinement_internal.hpp"
 
-namespace promtact::posix::traced {
+namespace promtact::crash_model::traced {
 
 UniqueFd landlock_rules(const Layout& layout) {
     constexpr std::uint64_t writes = LANDLOCK_ACCESS_FS_WRITE_FILE;
@@ -64,4 +64,4 @@ int confine(const UniqueFd& landlock, const trace::SeccompProgram& filter) noexc
     return done ? filter.install(SECCOMP_FILTER_FLAG_SPEC_ALLOW) : errno;
 }
 
-} // namespace promtact::posix::traced
+} // namespace promtact::crash_model::traced

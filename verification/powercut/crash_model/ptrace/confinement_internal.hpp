@@ -8,11 +8,11 @@
 
 #include "boot_internal.hpp"
 
-namespace promtact::posix::traced {
+namespace promtact::crash_model::traced {
 
 /// Invalid before Linux 5.19, or if Landlock is off.
 UniqueFd landlock_rules(const Layout& layout);
 /// For the child, just before exec. Returns 0 or an errno, and is async-signal-safe.
 int confine(const UniqueFd& landlock, const trace::SeccompProgram& filter) noexcept;
 
-} // namespace promtact::posix::traced
+} // namespace promtact::crash_model::traced

@@ -14,7 +14,7 @@
 #include "copies_internal.hpp"
 #include "places_internal.hpp"
 
-namespace promtact::posix::traced {
+namespace promtact::crash_model::traced {
 namespace {
 
 constexpr off_t spare_bytes_min = 1 << 20;
@@ -202,4 +202,4 @@ bool SpareCopies::is_unchanged(const std::string& path, const std::string& copy)
            is_same_version(fresh->second.copy, Place{.path = copy}.status());
 }
 
-} // namespace promtact::posix::traced
+} // namespace promtact::crash_model::traced

@@ -14,7 +14,7 @@
 
 #include <promtact/base/result.hpp>
 
-namespace promtact::posix::traced {
+namespace promtact::crash_model::traced {
 
 /// A file's ACLs and extended attributes of users. The kernel's security modules manage the others.
 using Extended = std::map<std::string, std::string>;
@@ -66,4 +66,4 @@ class SpareCopies {
     std::uint64_t files_ = 0;
 };
 
-} // namespace promtact::posix::traced
+} // namespace promtact::crash_model::traced

@@ -19,11 +19,11 @@
 #include <promtact/crash_model/model.hpp>
 #include <promtact/trace/tracee.hpp>
 
-#include "recorder/held_calls_internal.hpp"
 #include "handlers_internal.hpp"
 #include "real_tree_internal.hpp"
+#include "recorder/held_calls_internal.hpp"
 
-namespace promtact::posix::traced {
+namespace promtact::crash_model::traced {
 namespace {
 
 constexpr std::uint64_t transfer_bytes_max = 0x7ffff000; // of one call on Linux
@@ -468,4 +468,4 @@ void handle_data_call(Boot& boot, Stop& stop, std::uint64_t& syncs) {
     DataCall(boot, stop, syncs).handle();
 }
 
-} // namespace promtact::posix::traced
+} // namespace promtact::crash_model::traced

@@ -9,7 +9,7 @@
 
 #include "boot_internal.hpp"
 
-namespace promtact::posix::traced {
+namespace promtact::crash_model::traced {
 
 template <class T>
 std::string_view raw_bytes(const T& value) {
@@ -99,4 +99,4 @@ class ProcessGuard {
     std::set<std::pair<long, int>> objects_{}; // the call that creates one, and its id
 };
 
-} // namespace promtact::posix::traced
+} // namespace promtact::crash_model::traced

@@ -16,7 +16,7 @@
 
 #include "handlers_internal.hpp"
 
-namespace promtact::posix::traced {
+namespace promtact::crash_model::traced {
 namespace {
 
 // The index of the argument that follows the file.
@@ -180,4 +180,4 @@ void handle_lock(Boot& boot, Stop& stop) {
     }
 }
 
-} // namespace promtact::posix::traced
+} // namespace promtact::crash_model::traced

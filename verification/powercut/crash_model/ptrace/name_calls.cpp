@@ -11,15 +11,15 @@
 
 #include <fmt/format.h>
 
-#include <promtact/base/os/list_directory.hpp>
 #include <promtact/base/numbers.hpp>
+#include <promtact/base/os/list_directory.hpp>
 #include <promtact/crash_model/model.hpp>
 
-#include "recorder/ext4_rules_internal.hpp"
 #include "handlers_internal.hpp"
 #include "real_tree_internal.hpp"
+#include "recorder/ext4_rules_internal.hpp"
 
-namespace promtact::posix::traced {
+namespace promtact::crash_model::traced {
 namespace {
 
 bool is_own_terminal(const Stop& stop, unsigned index) {
@@ -545,4 +545,4 @@ bool create_file(Boot& boot, Stop& stop, const Place& place, std::uint32_t type)
     return NameCall(boot, stop).create(place, type);
 }
 
-} // namespace promtact::posix::traced
+} // namespace promtact::crash_model::traced

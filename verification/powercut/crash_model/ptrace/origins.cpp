@@ -6,7 +6,7 @@
 
 #include "origins_internal.hpp"
 
-namespace promtact::posix::traced {
+namespace promtact::crash_model::traced {
 
 void Origins::add(const std::string& host, const struct stat& status) {
     by_copy_[host] = &(by_host_[host] = {host, status, host});
@@ -104,4 +104,4 @@ void Origins::note_removal(const std::string& path) {
     }
 }
 
-} // namespace promtact::posix::traced
+} // namespace promtact::crash_model::traced

@@ -14,7 +14,7 @@
 
 #include <promtact/base/unique_fd.hpp>
 
-namespace promtact::posix::traced {
+namespace promtact::crash_model::traced {
 
 /// A file of the host that has been copied.
 struct Origin {
@@ -63,4 +63,4 @@ class Origins {
     bool linked_ = false;        // a copy may have several names
 };
 
-} // namespace promtact::posix::traced
+} // namespace promtact::crash_model::traced

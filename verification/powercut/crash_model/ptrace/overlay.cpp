@@ -15,7 +15,7 @@
 #include "places_internal.hpp"
 #include "real_tree_internal.hpp"
 
-namespace promtact::posix::traced {
+namespace promtact::crash_model::traced {
 namespace {
 
 std::string parent_of(const std::string& path) {
@@ -260,4 +260,4 @@ Result<void> Overlay::clear() {
     return remove_tree(AT_FDCWD, upper_);
 }
 
-} // namespace promtact::posix::traced
+} // namespace promtact::crash_model::traced

@@ -12,10 +12,10 @@
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/host/procfs.hpp>
 
-#include "recorder/threads_internal.hpp"
 #include "handlers_internal.hpp"
+#include "recorder/threads_internal.hpp"
 
-namespace promtact::posix::traced {
+namespace promtact::crash_model::traced {
 namespace {
 
 // A read-only mount is no obstacle, as under the FUSE recorder.
@@ -185,4 +185,4 @@ void list_host_directory(Boot& boot, Stop& stop, const Place& directory) {
     stop.give(stop.write(stop.word(1), records) ? std::ssize(records) : -EFAULT);
 }
 
-} // namespace promtact::posix::traced
+} // namespace promtact::crash_model::traced

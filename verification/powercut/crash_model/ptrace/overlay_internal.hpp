@@ -16,7 +16,7 @@
 #include "copies_internal.hpp"
 #include "origins_internal.hpp"
 
-namespace promtact::posix::traced {
+namespace promtact::crash_model::traced {
 
 struct Place;
 
@@ -112,4 +112,4 @@ class Overlay {
     std::uint64_t hollow_inode_ = 0;
 };
 
-} // namespace promtact::posix::traced
+} // namespace promtact::crash_model::traced

@@ -12,7 +12,7 @@
 
 #include "places_internal.hpp"
 
-namespace promtact::posix::traced {
+namespace promtact::crash_model::traced {
 
 std::string link_target(int directory, const char* path) {
     std::array<char, PATH_MAX> text; // NOLINT: filled by readlinkat()
@@ -128,4 +128,4 @@ std::optional<std::int64_t> FdInfo::field(std::string_view name, int base) const
     return value;
 }
 
-} // namespace promtact::posix::traced
+} // namespace promtact::crash_model::traced

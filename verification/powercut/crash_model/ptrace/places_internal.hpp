@@ -15,7 +15,7 @@
 #include "overlay_internal.hpp"
 #include "tracer_internal.hpp"
 
-namespace promtact::posix::traced {
+namespace promtact::crash_model::traced {
 
 struct Place {
     int error = 0;       // the call fails with this errno before it gets there
@@ -61,4 +61,4 @@ bool is_of_own_process(const Stop& stop, std::string_view path);
 /// Empty, with errno set, if that is no symbolic link.
 std::string link_target(int directory, const char* path);
 
-} // namespace promtact::posix::traced
+} // namespace promtact::crash_model::traced

@@ -15,7 +15,7 @@
 
 #include "handlers_internal.hpp"
 
-namespace promtact::posix::traced {
+namespace promtact::crash_model::traced {
 namespace {
 
 constexpr int every_process = -1;
@@ -114,4 +114,4 @@ void ProcessGuard::handle(Stop& stop) {
     }
 }
 
-} // namespace promtact::posix::traced
+} // namespace promtact::crash_model::traced

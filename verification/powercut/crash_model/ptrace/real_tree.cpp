@@ -13,11 +13,11 @@
 #include <promtact/base/os/list_directory.hpp>
 #include <promtact/crash_model/model.hpp>
 
-#include "recorder/ext4_rules_internal.hpp"
 #include "places_internal.hpp"
 #include "real_tree_internal.hpp"
+#include "recorder/ext4_rules_internal.hpp"
 
-namespace promtact::posix::traced {
+namespace promtact::crash_model::traced {
 namespace {
 
 constexpr std::uint64_t chunk_bytes = 64U << 10;
@@ -276,4 +276,4 @@ Result<void> RealTree::verify(Image recorded, const std::set<Inode>& written) {
     return {};
 }
 
-} // namespace promtact::posix::traced
+} // namespace promtact::crash_model::traced

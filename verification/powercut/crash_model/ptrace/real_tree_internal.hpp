@@ -11,7 +11,7 @@
 #include <promtact/base/unique_fd.hpp>
 #include <promtact/crash_model/tree.hpp>
 
-namespace promtact::posix::traced {
+namespace promtact::crash_model::traced {
 
 /// Removes an entry with all below it, whatever their modes. It enters no other file system.
 Result<void> remove_tree(int directory, const std::string& name);
@@ -49,4 +49,4 @@ class RealTree {
     std::map<Inode, std::uint64_t> name_counts_{};
 };
 
-} // namespace promtact::posix::traced
+} // namespace promtact::crash_model::traced

@@ -16,7 +16,7 @@
 
 #include "handlers_internal.hpp"
 
-namespace promtact::posix::traced {
+namespace promtact::crash_model::traced {
 namespace {
 
 constexpr const char* start_own_server =
@@ -282,4 +282,4 @@ void SocketGuard::handle(Stop& stop) {
     use_address(stop, at, route(stop, socket, {stop, stop.word(at), stop.word(at + 1)}));
 }
 
-} // namespace promtact::posix::traced
+} // namespace promtact::crash_model::traced

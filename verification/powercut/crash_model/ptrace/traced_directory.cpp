@@ -8,15 +8,15 @@
 
 #include <fmt/format.h>
 
-#include <promtact/trace/registers.hpp>
 #include <promtact/crash_model/model.hpp>
+#include <promtact/trace/registers.hpp>
 
-#include "recorder/watched_calls_internal.hpp"
 #include "confinement_internal.hpp"
 #include "handlers_internal.hpp"
 #include "real_tree_internal.hpp"
+#include "recorder/watched_calls_internal.hpp"
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 
 struct TracedDirectory::State {
     State(std::array<int, 2> pipe, traced::Layout paths)
@@ -208,4 +208,4 @@ std::string TracedDirectory::lines() {
     return lines_of(state_->recorder.ops());
 }
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

@@ -12,7 +12,7 @@
 
 #include "overlay_internal.hpp"
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 
 /// A call that was made to fail, because it would have reached the host or escaped the recording.
 struct RefusedCall {
@@ -79,4 +79,4 @@ class TracedDirectory {
     std::unique_ptr<State> state_;
 };
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

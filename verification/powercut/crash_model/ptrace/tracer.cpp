@@ -22,7 +22,7 @@
 #include "recorder/threads_internal.hpp"
 #include "tracer_internal.hpp"
 
-namespace promtact::posix::traced {
+namespace promtact::crash_model::traced {
 
 using process::Registers;
 
@@ -331,4 +331,4 @@ Tracer::run(process::Options options, const std::function<bool()>& stop) {
     return code_;
 }
 
-} // namespace promtact::posix::traced
+} // namespace promtact::crash_model::traced

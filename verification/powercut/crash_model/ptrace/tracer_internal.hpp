@@ -14,12 +14,12 @@
 #include <optional>
 #include <set>
 
-#include <promtact/trace/ignored_signals.hpp>
 #include <promtact/base/os/process.hpp>
+#include <promtact/trace/ignored_signals.hpp>
 
 #include "call_table_internal.hpp"
 
-namespace promtact::posix::traced {
+namespace promtact::crash_model::traced {
 
 class Tracer;
 
@@ -142,4 +142,4 @@ class Tracer {
     std::multimap<Clock::time_point, int> deferred_{};
 };
 
-} // namespace promtact::posix::traced
+} // namespace promtact::crash_model::traced

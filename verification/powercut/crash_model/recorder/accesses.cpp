@@ -14,7 +14,7 @@
 #include "recorder_internal.hpp"
 #include "threads_internal.hpp"
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 
 Access Recorder::count_access(Call call, Inode inode) {
     const std::uint64_t name = name_key(tree_[inode].name);
@@ -127,4 +127,4 @@ int Recorder::close_call(Inode inode, bool last_writable, bool buffered, int thr
     return EIO;
 }
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

@@ -4,7 +4,7 @@
 
 #include <promtact/crash_model/difference.hpp>
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 namespace {
 
 std::string_view effect_of(Difference difference) {
@@ -52,4 +52,4 @@ std::string warning_of(Difference difference) {
         .append(effect_of(difference));
 }
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

@@ -10,7 +10,7 @@
 #include "error_injector_internal.hpp"
 #include "threads_internal.hpp"
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 
 std::uint64_t name_key(std::string_view path) {
     return Name::of(path_pattern(path.substr(path.rfind('/') + 1))).hash;
@@ -94,4 +94,4 @@ ErrorInjector::refusal(const Op& op, const Tree& tree, bool continues, int threa
     return answer;
 }
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

@@ -10,7 +10,7 @@
 
 #include <promtact/crash_model/mount.hpp>
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 
 /// A program may try until it succeeds.
 inline constexpr std::uint64_t failed_reads_max = 64;
@@ -49,4 +49,4 @@ class ErrorInjector {
     std::chrono::steady_clock::time_point full_since_{};
 };
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

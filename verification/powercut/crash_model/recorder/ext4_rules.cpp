@@ -6,7 +6,7 @@
 
 #include "ext4_rules_internal.hpp"
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 namespace {
 
 constexpr std::uint64_t block_bytes = 4096;
@@ -80,4 +80,4 @@ std::optional<std::uint32_t> mode_of_acl(std::string_view name, std::string_view
     return mode;
 }
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

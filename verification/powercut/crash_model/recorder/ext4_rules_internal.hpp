@@ -12,7 +12,7 @@
 
 #include <promtact/crash_model/tree.hpp>
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 
 /// What stat() shows.
 struct stat file_status(const Tree& tree, Inode inode);
@@ -28,4 +28,4 @@ bool is_attribute_name(std::string_view name);
 /// The permission bits of an access ACL that says no more than those, as `cp -p` sets it.
 std::optional<std::uint32_t> mode_of_acl(std::string_view name, std::string_view value);
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

@@ -21,7 +21,7 @@
 
 #include "held_calls_internal.hpp"
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 
 int send_listener(const UniqueFd& socket, int listener) noexcept {
     return listener >= 0 && send_with_descriptor(socket, "", 1, listener, 0) == 1 ? 0 : errno;
@@ -126,4 +126,4 @@ std::optional<Transfer> transfer_of(const seccomp_notif& call) {
     return transfer;
 }
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

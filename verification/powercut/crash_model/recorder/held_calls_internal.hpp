@@ -17,7 +17,7 @@
 
 #include <promtact/base/unique_fd.hpp>
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 
 inline constexpr std::array<int, 5> read_calls{
     SYS_read, SYS_pread64, SYS_readv, SYS_preadv, SYS_preadv2};
@@ -62,4 +62,4 @@ struct Transfer {
 /// Empty if the arguments are invalid, or have flags.
 std::optional<Transfer> transfer_of(const seccomp_notif& call);
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

@@ -28,7 +28,7 @@
 #include "threads_internal.hpp"
 #include "watched_calls_internal.hpp"
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 namespace {
 
 // It shares the position and the flags with the program's.
@@ -330,4 +330,4 @@ Result<RealError::Answer> RealError::finish() {
     return supervisor_->finish();
 }
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

@@ -21,7 +21,7 @@
 #include "recorder_internal.hpp"
 #include "threads_internal.hpp"
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 namespace {
 
 constexpr std::size_t line_bytes_max = std::size_t{8} << 20;
@@ -475,4 +475,4 @@ Recorder::sync(Inode inode, bool data_only, int thread, std::optional<Range> wri
     return op.failed ? EIO : error;
 }
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

@@ -17,11 +17,11 @@
 
 #include <promtact/crash_model/mount.hpp>
 
-#include "stacks/stack_reader_internal.hpp"
 #include "error_injector_internal.hpp"
+#include "stacks/stack_reader_internal.hpp"
 #include "test_window_internal.hpp"
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 
 /// Part of a file.
 struct Range {
@@ -195,4 +195,4 @@ class Recorder {
     std::map<int, SyncNote> notes_{};
 };
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

@@ -19,14 +19,14 @@
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/os/process.hpp>
 #include <promtact/base/os/read_file.hpp>
+#include <promtact/block/volume.hpp>
 #include <promtact/crash_model/image.hpp>
 #include <promtact/crash_model/mount.hpp>
-#include <promtact/block/volume.hpp>
 
 #include "temporary_directory.hpp"
 #include "test_paths.hpp"
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 namespace recorder_test {
 
 using testing::ElementsAre;
@@ -36,7 +36,7 @@ class PosixRecorder : public testing::Test {
   protected:
     void SetUp() override {
         if (const auto host = check_host(); !host) GTEST_SKIP() << host.error().context;
-        ASSERT_TRUE(powercut::isolate_mounts());
+        ASSERT_TRUE(block::isolate_mounts());
         std::filesystem::create_directory(where_);
         auto made = Mount::create(where_);
         ASSERT_TRUE(made) << describe(made.error());
@@ -98,15 +98,16 @@ std::string first_difference(const std::string& real, const std::string& recorde
 
 // PROMTACT_SEED is the first seed.
 TEST_F(PosixRecorder, AnswersSeededCallsAsExt4DoesUnderSignalsAndThreads) {
-    const auto host = powercut::check_host(powercut::FileSystem::ext4);
+    const auto host = block::check_host(block::FileSystem::ext4);
     if (!host) GTEST_SKIP() << host.error().context;
-    powercut::Volume ext4 = *powercut::Volume::create({.mount_point = directory_ / "ext4"});
+    block::Volume ext4 = *block::Volume::create({.mount_point = directory_ / "ext4"});
     ext4.set({.flush_time = {}});
     const char* given = std::getenv("PROMTACT_SEED");
     const int first = given != nullptr ? std::stoi(given) : 0;
     for (int seed = first; seed < first + 12; ++seed) {
         const std::vector<std::string> argv{
-            test_build_path("verification/powercut/posix_seeded_calls"), std::to_string(seed)};
+            test_build_path("verification/powercut/crash_model/crash_model_seeded_calls"),
+            std::to_string(seed)};
         std::filesystem::create_directory(ext4.data() / argv[1]);
         const auto real = process::run({.argv = argv, .directory = ext4.data() / argv[1]});
         ASSERT_TRUE(real && real->exit_code == 0);
@@ -149,9 +150,9 @@ for at in (place() for _ in range(4)):
 
 // The files pass through a saved state, and those of a replay must own the same blocks.
 TEST_F(PosixRecorder, RefusesTheSameSeededWritesAsAFullExt4) {
-    const auto host = powercut::check_host(powercut::FileSystem::ext4);
+    const auto host = block::check_host(block::FileSystem::ext4);
     if (!host) GTEST_SKIP() << host.error().context;
-    powercut::Volume ext4 = *powercut::Volume::create({.mount_point = directory_ / "ext4"});
+    block::Volume ext4 = *block::Volume::create({.mount_point = directory_ / "ext4"});
     ext4.set({.flush_time = {}});
     const char* given = std::getenv("PROMTACT_SEED");
     const int first = given != nullptr ? std::stoi(given) : 0;
@@ -337,4 +338,4 @@ TEST_F(PosixRecorder, ReportsEachDifferenceOnceAProgramHasMetIt) {
 }
 
 } // namespace recorder_test
-} // namespace promtact::posix
+} // namespace promtact::crash_model

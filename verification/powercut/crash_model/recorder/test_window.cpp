@@ -14,7 +14,7 @@
 
 #include "test_window_internal.hpp"
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 namespace {
 
 Error misuse_by_test(const std::string& what) {
@@ -220,4 +220,4 @@ Result<void> TestWindow::close(Recording& recording) const {
     return {};
 }
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

@@ -12,7 +12,7 @@
 
 #include <promtact/crash_model/mount.hpp>
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 
 /// Belongs to the server's thread. One that is not opened hides nothing.
 class TestWindow {
@@ -62,4 +62,4 @@ inline std::filesystem::path copies_beside(const std::filesystem::path& mount) {
     return mount.parent_path() / "programs";
 }
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

@@ -16,7 +16,7 @@
 
 #include "threads_internal.hpp"
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 
 bool BlockedCall::has_one_buffer() const noexcept {
     return number == SYS_read || number == SYS_write || number == SYS_pread64 ||
@@ -55,4 +55,4 @@ bool is_our_thread(int thread) {
     return ::tgkill(::getpid(), thread, 0) == 0;
 }
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

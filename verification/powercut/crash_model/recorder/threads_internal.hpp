@@ -9,7 +9,7 @@
 #include <optional>
 #include <string_view>
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 
 /// A system call of the native architecture.
 struct BlockedCall {
@@ -32,4 +32,4 @@ bool is_runnable(int thread);
 /// Whether the thread exists in this process.
 bool is_our_thread(int thread);
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

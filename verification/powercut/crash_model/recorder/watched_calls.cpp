@@ -13,7 +13,7 @@
 
 #include "watched_calls_internal.hpp"
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 namespace {
 
 using trace::argument_has;
@@ -137,4 +137,4 @@ std::optional<Watched> watched_as(const seccomp_data& call) {
     return std::nullopt;
 }
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

@@ -13,7 +13,7 @@
 #include <promtact/crash_model/mount.hpp>
 #include <promtact/trace/seccomp_filter.hpp>
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 
 /// On a local file system, a signal handler interrupts none of these.
 enum class Watched : std::uint8_t {
@@ -53,4 +53,4 @@ int install_listener(const trace::SeccompProgram& filter) noexcept;
 /// Empty if the filter never reports this call.
 std::optional<Watched> watched_as(const seccomp_data& call);
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

@@ -17,7 +17,7 @@
 
 #include "address_space_internal.hpp"
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 
 std::string AddressSpace::process_file(const char* name) {
     needs_lock_ = true;
@@ -115,4 +115,4 @@ std::uint64_t AddressSpace::symbol(Binary& binary, const std::string& name) cons
     return own == 0 ? 0 : own + load_offsets_.at(&binary);
 }
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

@@ -18,7 +18,7 @@
 
 #include "binary_internal.hpp"
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 
 /// Used by one thread, which must not be the FUSE server's.
 class AddressSpace {
@@ -77,4 +77,4 @@ Stack unwind(AddressSpace& space, std::uint64_t pc, std::uint64_t sp);
 /// If that stack passes through CPython, appends the script's frames, innermost first.
 void add_python_frames(AddressSpace& space, int thread, std::uint64_t sp, Stack& stack);
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

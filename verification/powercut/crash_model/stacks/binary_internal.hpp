@@ -12,7 +12,7 @@
 
 #include <promtact/crash_model/stack.hpp>
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 
 #if defined(__aarch64__)
 inline constexpr bool on_arm64 = true;
@@ -57,4 +57,4 @@ class Binary {
     virtual std::vector<SourceLine> lines(std::uint64_t address) = 0;
 };
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

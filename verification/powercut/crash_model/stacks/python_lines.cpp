@@ -2,7 +2,7 @@
 // Copyright the Promtact authors
 #include "python_lines_internal.hpp"
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 namespace {
 
 // 6 bits in each byte, and the sign in the lowest bit of all.
@@ -40,4 +40,4 @@ std::int64_t python_line_delta(std::uint64_t minor, std::string_view table, std:
     return delta;
 }
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

@@ -9,7 +9,7 @@
 #include "python_lines_internal.hpp"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
-    using promtact::posix::python_line_delta;
+    using promtact::crash_model::python_line_delta;
     const std::string_view table(reinterpret_cast<const char*>(data), size);
     // No byte covers more than 255 of code, so both offsets are behind the table.
     for (const std::uint64_t minor : {9U, 10U, 11U}) {

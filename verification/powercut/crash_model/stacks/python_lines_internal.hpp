@@ -7,10 +7,10 @@
 #include <cstdint>
 #include <string_view>
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 
 /// How many lines after its function's first one is the instruction at byte `offset`, in Python
 /// 3.`minor`. The table may be any bytes.
 std::int64_t python_line_delta(std::uint64_t minor, std::string_view table, std::uint64_t offset);
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

@@ -11,11 +11,11 @@
 #include <promtact/base/host/procfs.hpp>
 #include <promtact/crash_model/tree.hpp>
 
-#include "recorder/threads_internal.hpp"
 #include "address_space_internal.hpp"
 #include "python_lines_internal.hpp"
+#include "recorder/threads_internal.hpp"
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 namespace python {
 namespace {
 
@@ -209,4 +209,4 @@ void add_python_frames(AddressSpace& space, int thread, std::uint64_t sp, Stack&
     python::Reader(space, interpreter, *layout).add_frames(thread, direct ? frames_max : 1, stack);
 }
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

@@ -5,7 +5,7 @@
 
 #include "binary_internal.hpp"
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 
 std::vector<SourceLine> source_lines(const Stack& stack) {
     std::vector<SourceLine> all;
@@ -41,4 +41,4 @@ std::shared_ptr<Binary> Binary::open(int /*root*/, const std::string& /*path*/) 
 }
 #endif
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

@@ -13,7 +13,7 @@
 #include "recorder/threads_internal.hpp"
 #include "stack_reader_internal.hpp"
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 
 StackReader::~StackReader() {
     std::unique_lock lock(mutex_);
@@ -93,4 +93,4 @@ StackReader::record(const Op& op, int thread, bool asynchronous, Recording& reco
     return key;
 }
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

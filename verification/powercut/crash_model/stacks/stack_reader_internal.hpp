@@ -17,7 +17,7 @@
 
 #include "address_space_internal.hpp"
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 
 /// record() belongs to the server's thread, and the rest to the mount's owner.
 class StackReader {
@@ -51,4 +51,4 @@ class StackReader {
     std::thread thread_{};
 };
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

@@ -7,12 +7,12 @@
 #include <gtest/gtest.h>
 
 #include <promtact/base/os/process.hpp>
-#include <promtact/crash_model/mount.hpp>
 #include <promtact/block/volume.hpp>
+#include <promtact/crash_model/mount.hpp>
 
 #include "temporary_directory.hpp"
 
-namespace promtact::posix::stack_test {
+namespace promtact::crash_model::stack_test {
 namespace {
 
 // Of three writes: two by the shell from one place, and one by the program that it becomes.
@@ -34,7 +34,7 @@ std::vector<std::uint64_t> callers(bool stacks) {
 
 TEST(PosixStack, ACallerIsEqualBetweenRunsAndZeroUnlessRequested) {
     if (const auto host = check_host(); !host) GTEST_SKIP() << host.error().context;
-    if (const auto own = powercut::isolate_mounts(); !own) GTEST_SKIP() << own.error().context;
+    if (const auto own = block::isolate_mounts(); !own) GTEST_SKIP() << own.error().context;
     if (!why_no_stacks().empty()) GTEST_SKIP() << why_no_stacks();
     const std::vector<std::uint64_t> first = callers(true);
     ASSERT_EQ(first.size(), 3U);
@@ -45,4 +45,4 @@ TEST(PosixStack, ACallerIsEqualBetweenRunsAndZeroUnlessRequested) {
 }
 
 } // namespace
-} // namespace promtact::posix::stack_test
+} // namespace promtact::crash_model::stack_test

@@ -10,7 +10,7 @@
 
 #include "address_space_internal.hpp"
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 namespace unwinding {
 namespace {
 
@@ -140,4 +140,4 @@ Stack unwind(AddressSpace& space, std::uint64_t pc, std::uint64_t sp) {
     return stack;
 }
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

@@ -14,8 +14,8 @@
 #include <vector>
 
 #include <promtact/base/choice.hpp>
-#include <promtact/base/storage/disk_model.hpp>
 #include <promtact/base/storage.hpp>
+#include <promtact/base/storage/disk_model.hpp>
 
 namespace promtact::disk {
 

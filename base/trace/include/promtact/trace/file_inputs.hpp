@@ -11,8 +11,8 @@
 #include <map>
 #include <string>
 
-#include <promtact/trace/clock_tracer.hpp>
 #include <promtact/base/trace_hash.hpp>
+#include <promtact/trace/clock_tracer.hpp>
 
 namespace promtact::process {
 

@@ -10,9 +10,9 @@
 #include <string_view>
 
 #include <promtact/base/json_reader.hpp>
-#include <promtact/base/text/json_writer.hpp>
 #include <promtact/base/result.hpp>
 #include <promtact/base/scenario.hpp>
+#include <promtact/base/text/json_writer.hpp>
 
 namespace promtact::scenario {
 

@@ -17,9 +17,9 @@
 #include <vector>
 
 #include <promtact/base/json_reader.hpp>
-#include <promtact/base/text/json_writer.hpp>
 #include <promtact/base/result.hpp>
 #include <promtact/base/scenario.hpp>
+#include <promtact/base/text/json_writer.hpp>
 #include <promtact/engine/search/explore_types.hpp>
 
 namespace promtact::sim {

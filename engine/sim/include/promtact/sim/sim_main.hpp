@@ -38,8 +38,6 @@ int run_regress(const Tool& tool, std::span<const std::string> arguments);
 int run_shrink(const Tool& tool, std::span<const std::string> arguments);
 /// Compare two recorded cases. Returns: 1 when they differ
 int run_diff(const Tool& tool, std::span<const std::string> arguments);
-/// Write the project of skeleton.hpp. Returns: 1 when it could not be written
-int run_new(const Tool& tool, std::span<const std::string> arguments);
 
 /// simulate, sweep, replay, shrink and diff as commands of a program, sorted by name.
 std::vector<harness::Command> commands(const Tool& tool);

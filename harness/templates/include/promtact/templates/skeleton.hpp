@@ -19,7 +19,7 @@ struct SkeletonFile {
     std::string_view text{};         // @PROJECT@ stands for the project's name
     std::string_view subdirectory{}; // of the project, in which the last part of `name` is written
 };
-/// The files of a template, by its folder below harness/templates; "" is the cluster adapter.
+/// The files of a template, by its folder below harness/templates.
 std::span<const SkeletonFile> skeleton_files(std::string_view folder);
 
 /// Writes a project into a directory that is not there or empty. Returns the files written.

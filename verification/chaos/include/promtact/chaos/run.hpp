@@ -9,11 +9,13 @@
 
 #include <promtact/chaos/network.hpp>
 #include <promtact/chaos/plan.hpp>
-#include <promtact/sandbox/verdict.hpp>
 #include <promtact/history/report.hpp>
 #include <promtact/history/workload.hpp>
+#include <promtact/sandbox/verdict.hpp>
 
 namespace promtact::chaos {
+
+using sandbox::Verdict;
 
 class Invoker;
 

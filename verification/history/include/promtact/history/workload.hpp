@@ -14,8 +14,8 @@
 #include <string_view>
 #include <vector>
 
-#include <promtact/base/text/json_writer.hpp>
 #include <promtact/base/result.hpp>
+#include <promtact/base/text/json_writer.hpp>
 #include <promtact/consistency/list_append.hpp>
 #include <promtact/consistency/report.hpp>
 #include <promtact/history/read.hpp>

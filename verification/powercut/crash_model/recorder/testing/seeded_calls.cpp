@@ -5,7 +5,7 @@
 // Each thread has a directory of its own, so the output depends only on the seed and the file
 // system.
 //
-//   posix_seeded_calls SEED    an odd seed also uses Linux AIO
+//   crash_model_seeded_calls SEED    an odd seed also uses Linux AIO
 #include <algorithm>
 #include <array>
 #include <atomic>

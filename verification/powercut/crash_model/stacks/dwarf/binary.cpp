@@ -12,10 +12,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "stacks/binary_internal.hpp"
 #include "elf_file_internal.hpp"
+#include "stacks/binary_internal.hpp"
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 namespace {
 
 // DWARF's numbers.
@@ -169,4 +169,4 @@ std::shared_ptr<Binary> Binary::open(int root, const std::string& path) {
     return binary;
 }
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

@@ -13,10 +13,10 @@
 
 #include <promtact/base/text.hpp>
 
-#include "stacks/binary_internal.hpp"
 #include "elf_file_internal.hpp"
+#include "stacks/binary_internal.hpp"
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 namespace {
 
 constexpr const char* debug_directory = "/usr/lib/debug";
@@ -136,4 +136,4 @@ ElfFile ElfFile::supplement(int root) const {
     return file.build_id() == id ? std::move(file) : by_build_id(root, id);
 }
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

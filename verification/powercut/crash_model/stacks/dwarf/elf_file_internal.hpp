@@ -17,7 +17,7 @@
 #include <promtact/base/unique_fd.hpp>
 #include <promtact/crash_model/stack.hpp>
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 
 /// Used by one thread at a time. One that could not be opened has no contents.
 class ElfFile {
@@ -58,4 +58,4 @@ std::vector<SourceLine> dwarf_lines(Dwarf* dwarf, std::uint64_t address);
 /// A C++ or Rust name as in the source. Any other stays as it is.
 std::string demangled(const char* symbol);
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

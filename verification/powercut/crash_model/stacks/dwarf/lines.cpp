@@ -10,7 +10,7 @@
 
 #include "elf_file_internal.hpp"
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 namespace {
 
 const char* text_attribute(Dwarf_Die& entry, unsigned name) {
@@ -142,4 +142,4 @@ std::vector<SourceLine> dwarf_lines(Dwarf* dwarf, std::uint64_t address) {
     return {};
 }
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

@@ -15,7 +15,7 @@
 
 #include <promtact/block/volume.hpp>
 
-namespace promtact::durability {
+namespace promtact::powercut {
 
 /// What the program was doing at the crash.
 enum class Phase : std::uint8_t {
@@ -141,8 +141,8 @@ struct Finding {
     std::uint64_t run = 0;
     std::uint64_t acknowledged = 0;
     std::vector<std::string> lost{};
-    std::vector<powercut::FileSystem> confirmed_on{};
-    std::vector<powercut::FileSystem> not_confirmed_on{};
+    std::vector<block::FileSystem> confirmed_on{};
+    std::vector<block::FileSystem> not_confirmed_on{};
     std::vector<Event> timeline{};
     std::filesystem::path directory{}; // the saved case, if there is one
     std::vector<OtherTear> other_tears{};
@@ -158,4 +158,4 @@ struct Finding {
     bool self_inflicted = false; // the program did the harm after a failed call, with nothing lost
 };
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

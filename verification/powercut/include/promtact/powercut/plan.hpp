@@ -14,10 +14,10 @@
 #include <vector>
 
 #include <promtact/base/result.hpp>
-#include <promtact/powercut/finding.hpp>
 #include <promtact/block/volume.hpp>
+#include <promtact/powercut/finding.hpp>
 
-namespace promtact::durability {
+namespace promtact::powercut {
 
 /// A program and its arguments. {data}, {acks} and {run} are replaced; other braces stay.
 using Command = std::vector<std::string>;
@@ -37,7 +37,7 @@ struct Plan {
     Command writer{};
     Command checker{};
     std::filesystem::path directory{}; // where the commands run; absolute
-    std::vector<powercut::FileSystem> file_systems{powercut::FileSystem::ext4};
+    std::vector<block::FileSystem> file_systems{block::FileSystem::ext4};
     std::uint64_t cuts = 20;
     std::uint64_t cuts_per_disk = 10;
     std::uint64_t seed = 1;
@@ -54,8 +54,8 @@ struct Plan {
     std::uint64_t jobs = 0; // 0: one for each core
     bool keep_going = false;
     bool failed_syncs = true;
-    std::vector<powercut::FileSystem> confirm{
-        powercut::FileSystem::ext4, powercut::FileSystem::xfs, powercut::FileSystem::btrfs};
+    std::vector<block::FileSystem> confirm{
+        block::FileSystem::ext4, block::FileSystem::xfs, block::FileSystem::btrfs};
     std::filesystem::path root{}; // absolute, for sandbox::Root::open(); empty: the host's files
     std::string name{};           // of the test; may be empty
     std::vector<std::string> share{}; // relative to `directory`; writes there reach the host
@@ -108,4 +108,4 @@ void use_default_file_systems(Plan& plan);
 /// Errors: invalid_argument if a command is missing or the fields contradict each other.
 Result<void> check_plan(const Plan& plan);
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

@@ -8,7 +8,7 @@
 
 #include <promtact/powercut/plan.hpp>
 
-namespace promtact::durability {
+namespace promtact::powercut {
 
 /// Without FUSE or namespaces, it chooses the ptrace recorder and the model, if the plan allows.
 /// Without real disks, it limits a default plan to the model, and returns a warning for the report.
@@ -17,4 +17,4 @@ namespace promtact::durability {
 /// or unsupported, naming what the host lacks; those of check_plan().
 Result<std::string> adapt_to_user(Plan& plan, bool chosen);
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

@@ -15,14 +15,14 @@
 #include <utility>
 #include <vector>
 
-#include <promtact/sandbox/verdict.hpp>
+#include <promtact/block/file_changes.hpp>
 #include <promtact/powercut/finding.hpp>
 #include <promtact/powercut/plan.hpp>
-#include <promtact/block/file_changes.hpp>
+#include <promtact/sandbox/verdict.hpp>
 
-namespace promtact::durability {
+namespace promtact::powercut {
 
-using chaos::Verdict;
+using sandbox::Verdict;
 
 /// Where a cut landed.
 enum class Moment : std::uint8_t {
@@ -45,10 +45,10 @@ enum class Situation : std::uint8_t {
 struct Failure {
     std::uint64_t cut = 0; // from 1; 0 if the power had not been cut
     std::uint64_t run = 0; // the writer's latest {run}
-    powercut::FileSystem file_system{};
+    block::FileSystem file_system{};
     Moment moment{};
-    powercut::Keep keep{};
-    powercut::Cut effect{};
+    block::Keep keep{};
+    block::Cut effect{};
     std::uint64_t acknowledged = 0;    // on this disk
     std::string output{};              // the end of what the failing command printed
     std::filesystem::path directory{}; // the saved case, if there is one
@@ -60,7 +60,7 @@ struct Failure {
     std::optional<std::vector<std::string>> changes{};
     std::uint64_t harmful_cut = 0; // this cut or Report::unchecked_cut; 0 if unknown
     bool replayed = false;         // the operations before the cut came from a recording
-    std::vector<powercut::FileChange::Kind> change_kinds{}; // of each of `changes`
+    std::vector<block::FileChange::Kind> change_kinds{}; // of each of `changes`
 };
 
 /// An entry of Plan::accept that matched nothing, and would accept a cause but for its function.
@@ -85,7 +85,7 @@ struct Report {
     std::uint64_t memory_peak_bytes = 0;
     std::optional<Failure> failure{};
     std::array<std::uint64_t, 4> by_situation{};
-    std::uint64_t completed_cuts = 0;       // needed powercut::Volume::complete_half_done()
+    std::uint64_t completed_cuts = 0;       // needed block::Volume::complete_half_done()
     std::optional<Failure> unchecked_cut{}; // came just before the failure's, and was not checked
     std::vector<std::string> warnings{};
     std::optional<StateCounts> states{}; // if the POSIX model was searched
@@ -147,4 +147,4 @@ std::string to_json(const Report& report);
 /// A page with the timeline of each cause. It needs no other file.
 std::string to_html(const Report& report);
 
-} // namespace promtact::durability
+} // namespace promtact::powercut

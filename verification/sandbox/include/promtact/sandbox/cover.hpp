@@ -10,7 +10,7 @@
 
 #include <promtact/base/result.hpp>
 
-namespace promtact::chaos {
+namespace promtact::sandbox {
 
 /// A file, and the text that it shows.
 struct Cover {
@@ -22,4 +22,4 @@ struct Cover {
 /// Requires: the thread is on a Machine, on which no program is starting
 Result<void> cover_files(const std::vector<Cover>& covers);
 
-} // namespace promtact::chaos
+} // namespace promtact::sandbox

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// Runs a program under an init of its own, as chaos::Sandbox does, but without copying our address
+// Runs a program under an init of its own, as Sandbox does, but without copying our address
 // space. Three copies would cost more than all the rest of a crash state, and grow with the
 // recording.
 #pragma once
@@ -28,7 +28,7 @@ class Launch {
     /// enter a private mount namespace. `inside` runs last. Both must be async-signal-safe, and
     /// share our memory. Errors: those of process::Process::start()
     Result<void> start(const process::Options& options, const std::function<int()>& inside);
-    /// See the methods of chaos::Sandbox with these names.
+    /// See the methods of Sandbox with these names.
     std::optional<int> exit_code(std::chrono::milliseconds wait);
     void send_kill();
     void kill();

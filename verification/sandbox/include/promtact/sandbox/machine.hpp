@@ -13,7 +13,7 @@
 #include <promtact/base/os/process.hpp>
 #include <promtact/netns/fabric.hpp>
 
-namespace promtact::chaos {
+namespace promtact::sandbox {
 
 /// "promtact-3" for node 3, and "promtact-clients".
 std::string host_name(std::uint32_t host);
@@ -60,4 +60,4 @@ class Machine {
     UniqueFd uts_{};
 };
 
-} // namespace promtact::chaos
+} // namespace promtact::sandbox

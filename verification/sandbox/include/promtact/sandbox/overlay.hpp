@@ -43,7 +43,7 @@ class Overlay {
 
     /// Makes the view differ from the host by exactly `wanted`. Whenever that takes a new mount
     /// namespace, as at first, `prepare` runs on a thread in it, and should create the
-    /// chaos::Machine, with /tmp among its used files. What it writes is part of no layer.
+    /// Machine, with /tmp among its used files. What it writes is part of no layer.
     /// Requires: no program has run in the view since the last thorough scan
     /// Errors: unsupported for a graft without overlayfs; those of `prepare`; by errno
     Result<void> show(const Layer& wanted, const std::function<Result<void>()>& prepare);

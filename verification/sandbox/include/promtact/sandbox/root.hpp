@@ -75,7 +75,7 @@ struct Root {
     /// next, except for its /run.
     /// Errors: unsupported without overlayfs; by errno
     [[nodiscard]] Result<void> mount(
-        const chaos::Machine& machine, const netns::Namespace& where, std::span<const Share> shares,
+        const Machine& machine, const netns::Namespace& where, std::span<const Share> shares,
         KeptLayer* kept = nullptr) const;
 };
 

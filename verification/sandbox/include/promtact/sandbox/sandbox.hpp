@@ -9,7 +9,7 @@
 #include <promtact/base/os/process.hpp>
 #include <promtact/netns/namespace.hpp>
 
-namespace promtact::chaos {
+namespace promtact::sandbox {
 
 /// One thread at a time, which need not be the one that started it.
 class Sandbox {
@@ -68,4 +68,4 @@ std::string describe_exit(int code);
 /// The last few kilobytes of a file; empty if it cannot be read.
 std::string log_tail(const std::filesystem::path& file);
 
-} // namespace promtact::chaos
+} // namespace promtact::sandbox

@@ -7,7 +7,7 @@
 #include <cstdint>
 #include <string_view>
 
-namespace promtact::chaos {
+namespace promtact::sandbox {
 
 /// In ascending precedence.
 enum class Verdict : std::uint8_t {
@@ -22,4 +22,4 @@ enum class Verdict : std::uint8_t {
 std::string_view to_string(Verdict verdict) noexcept;
 int exit_code(Verdict verdict) noexcept;
 
-} // namespace promtact::chaos
+} // namespace promtact::sandbox

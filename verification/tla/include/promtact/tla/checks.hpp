@@ -13,7 +13,7 @@
 
 #include <promtact/base/result.hpp>
 
-namespace promtact::model {
+namespace promtact::tla {
 
 /// File contents by path, relative to verification/tla.
 using Specification = std::map<std::string, std::string>;
@@ -50,4 +50,4 @@ Result<std::vector<Check>> select_checks(const Specification& files, std::string
 /// SHA-256 of Raft.tla, the check's root module and its configuration, concatenated.
 std::string specification_hash(const Specification& files, const Check& check);
 
-} // namespace promtact::model
+} // namespace promtact::tla

@@ -9,7 +9,7 @@
 
 #include <promtact/tla/runner.hpp>
 
-namespace promtact::model {
+namespace promtact::tla {
 
 /// One line of counts, then violations and the reason for a failure.
 std::string report_text(const Outcome& outcome);
@@ -19,4 +19,4 @@ std::string report_text(const Outcome& outcome);
 std::string
 report_json(std::span<const Outcome> outcomes, const Tlc& tlc, const RunOptions& options);
 
-} // namespace promtact::model
+} // namespace promtact::tla

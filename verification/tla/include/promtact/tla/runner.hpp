@@ -15,7 +15,7 @@
 #include <promtact/tla/checks.hpp>
 #include <promtact/tla/tlc_output.hpp>
 
-namespace promtact::model {
+namespace promtact::tla {
 
 /// An installation of TLC.
 struct Tlc {
@@ -66,4 +66,4 @@ Result<void> check_available(const Tlc& tlc, const Check& check);
 Result<Outcome> run_check(
     const Tlc& tlc, const Specification& files, const Check& check, const RunOptions& options);
 
-} // namespace promtact::model
+} // namespace promtact::tla

@@ -12,7 +12,7 @@
 
 #include <promtact/base/result.hpp>
 
-namespace promtact::model {
+namespace promtact::tla {
 
 /// What one run of TLC reported.
 struct TlcReport {
@@ -40,4 +40,4 @@ struct TlcReport {
 /// early. Counts are never taken from progress lines.
 Result<TlcReport> parse_tlc(std::string_view output);
 
-} // namespace promtact::model
+} // namespace promtact::tla

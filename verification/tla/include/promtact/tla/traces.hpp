@@ -9,10 +9,10 @@
 
 #include <promtact/base/result.hpp>
 
-namespace promtact::model {
+namespace promtact::tla {
 
 /// One line of JSON for each of `runs` consecutive seeds. The same seed gives the same line.
 /// Errors: corrupt if a node cannot restart or the engine stops a run.
 Result<std::string> export_traces(std::uint64_t first_seed, std::uint64_t runs);
 
-} // namespace promtact::model
+} // namespace promtact::tla

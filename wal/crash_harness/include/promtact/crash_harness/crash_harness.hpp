@@ -73,6 +73,7 @@ struct HarnessOptions {
     std::function<std::unique_ptr<Storage>(Storage&)> decorate{};
 };
 
+/// Runs a log on the disk model, and recovers the images that a crash may leave.
 class CrashHarness {
   public:
     CrashHarness(const Workload& workload, const HarnessOptions& options);

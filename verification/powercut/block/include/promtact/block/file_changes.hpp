@@ -14,7 +14,7 @@
 
 #include <promtact/base/result.hpp>
 
-namespace promtact::powercut {
+namespace promtact::block {
 
 /// The hash of 4,096 bytes of a file, or of fewer at its end.
 struct BlockHash {
@@ -68,4 +68,4 @@ find_changes(const FileTree& before, const std::filesystem::path& root);
 Result<std::set<std::string>>
 changed_paths(const FileTree& before, const std::filesystem::path& root);
 
-} // namespace promtact::powercut
+} // namespace promtact::block

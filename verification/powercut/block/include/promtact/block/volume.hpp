@@ -16,7 +16,7 @@
 #include <promtact/base/result.hpp>
 #include <promtact/block/file_changes.hpp>
 
-namespace promtact::powercut {
+namespace promtact::block {
 
 /// ext4 without a journal is repaired by e2fsck after each cut, as at boot.
 enum class FileSystem : std::uint8_t { ext4, ext4_nojournal, xfs, btrfs };
@@ -194,4 +194,4 @@ class Volume {
     std::unique_ptr<State> state_;
 };
 
-} // namespace promtact::powercut
+} // namespace promtact::block

@@ -9,7 +9,7 @@
 
 #include <promtact/crash_model/tree.hpp>
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 
 /// Whether the block with this byte has been written, so that reading it needs the disk.
 bool is_stored(const Node& file, std::uint64_t offset);
@@ -23,4 +23,4 @@ std::uint64_t short_count(const Node& file, const Op& write);
 /// Applies an operation that changes data, or reserves or releases blocks.
 void apply_to_file(Node& file, const Op& op);
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

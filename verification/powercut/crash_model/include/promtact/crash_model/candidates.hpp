@@ -11,7 +11,7 @@
 
 #include <promtact/crash_model/model.hpp>
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 
 /// Which of the pending operations a candidate loses.
 enum class Variant : std::uint8_t {
@@ -87,4 +87,4 @@ std::string path_pattern(std::string_view path);
 /// The crash that a candidate stands for. The seed decides subsets and the place of a tear.
 Crash crash_of(const Model& model, const Candidate& candidate, std::uint64_t seed);
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

@@ -11,7 +11,7 @@
 
 #include <promtact/crash_model/model.hpp>
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 
 /// The first three were not durable at an acknowledgement.
 enum class CauseKind : std::uint8_t {
@@ -77,4 +77,4 @@ bool is_late(const Model& model, const Cause& cause);
 /// Whether an error on one file stopped the program after its witness had begun to change another.
 bool strands_another_file(const Model& model, const Cause& cause);
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

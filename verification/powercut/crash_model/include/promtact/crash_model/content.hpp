@@ -12,7 +12,7 @@
 #include <string_view>
 #include <vector>
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 
 /// Append-only memory for names and data. fork() does not copy it, which keeps starting a checker
 /// cheap however large the recording is.
@@ -70,4 +70,4 @@ class Content {
     std::uint64_t size_ = 0;
 };
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

@@ -7,7 +7,7 @@
 #include <cstdint>
 #include <string>
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 
 /// A difference that a program has met.
 enum class Difference : std::uint8_t {
@@ -29,4 +29,4 @@ enum class Difference : std::uint8_t {
 /// A warning for a report.
 std::string warning_of(Difference difference);
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

@@ -10,7 +10,7 @@
 
 #include <promtact/crash_model/model.hpp>
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 
 /// A closed crash after the last operation. If any operation is pending, 15 seeds of 16 lose one.
 Crash draw_crash(const Model& model, std::uint64_t seed);
@@ -19,4 +19,4 @@ Crash draw_crash(const Model& model, std::uint64_t seed);
 /// lost something. Such as `rename("tmp", "db"): lost`.
 std::vector<std::string> describe_losses(const Model& model, const Crash& crash);
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

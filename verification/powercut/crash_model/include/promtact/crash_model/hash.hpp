@@ -7,7 +7,7 @@
 
 #include <promtact/base/choice.h>
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 
 /// A key for a combination of numbers.
 inline std::uint64_t mixed(std::initializer_list<std::uint64_t> words) {
@@ -17,4 +17,4 @@ inline std::uint64_t mixed(std::initializer_list<std::uint64_t> words) {
     return hash;
 }
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

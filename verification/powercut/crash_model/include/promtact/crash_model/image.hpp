@@ -16,7 +16,7 @@
 #include <promtact/base/unique_fd.hpp>
 #include <promtact/crash_model/tree.hpp>
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 
 /// Operations that build the tree from an empty one, with the same inode numbers and times.
 std::vector<Op> operations_of(const Tree& tree);
@@ -74,4 +74,4 @@ Result<Image> read_image(
     const std::filesystem::path& real, std::string_view name, std::uint64_t bytes_max,
     const Originals* originals = nullptr);
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

@@ -14,7 +14,7 @@
 
 #include <promtact/crash_model/tree.hpp>
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 
 /// The index of an operation. As a crash point, the number of operations that came before it.
 using Index = std::uint32_t;
@@ -121,4 +121,4 @@ class Model {
     Index first_error_ = never;
 };
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

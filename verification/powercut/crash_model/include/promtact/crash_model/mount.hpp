@@ -18,7 +18,7 @@
 #include <promtact/crash_model/difference.hpp>
 #include <promtact/crash_model/tree.hpp>
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 
 /// A recording with more operations is refused.
 inline constexpr std::uint64_t operations_max = 1'000'000;
@@ -176,4 +176,4 @@ class Mount {
     std::unique_ptr<State> state_;
 };
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

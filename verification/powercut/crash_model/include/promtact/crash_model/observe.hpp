@@ -6,7 +6,7 @@
 
 #include <promtact/crash_model/cause.hpp>
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 
 /// The crash at `point` that comes closest to the files of `disk`, which has the recording's inode
 /// numbers. What came before `from` is known to be durable. The crash is not closed.
@@ -15,4 +15,4 @@ Crash observed_crash(const Model& model, Index from, Index point, const Tree& di
 /// Whether that crash lost what the cause names, in the same way, and kept what overtook it.
 bool shows(const Model& model, const Crash& observed, const Cause& cause);
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

@@ -11,7 +11,7 @@
 
 #include <promtact/crash_model/model.hpp>
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 
 /// For each operation of `longer`, whether it is at or near work that `known` has not done since
 /// its first line. Both are runs of one program from the same start.
@@ -30,4 +30,4 @@ struct Turnover {
     void add(const Model& model, Index from);
 };
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

@@ -14,7 +14,7 @@
 #include <promtact/base/result.hpp>
 #include <promtact/crash_model/model.hpp>
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 
 /// For one run of a program. Used by one thread, and serves the program from another.
 class RealError {
@@ -56,4 +56,4 @@ class RealError {
     std::unique_ptr<Supervisor> supervisor_;
 };
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

@@ -10,7 +10,7 @@
 #include <string_view>
 #include <vector>
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 
 /// An executable or a shared library.
 class Binary;
@@ -39,4 +39,4 @@ bool is_runtime_library(std::string_view path);
 /// Why this build records no stacks. Empty if it does.
 std::string_view why_no_stacks() noexcept;
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model

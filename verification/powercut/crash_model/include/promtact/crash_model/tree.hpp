@@ -17,7 +17,7 @@
 #include <promtact/crash_model/content.hpp>
 #include <promtact/crash_model/stack.hpp>
 
-namespace promtact::posix {
+namespace promtact::crash_model {
 
 /// Numbers are never reused, and 0 is no file.
 using Inode = std::uint32_t;
@@ -204,4 +204,4 @@ struct Recording {
 /// The acknowledged lines, with their ends.
 std::string lines_of(const std::vector<Op>& ops);
 
-} // namespace promtact::posix
+} // namespace promtact::crash_model
