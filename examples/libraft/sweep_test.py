@@ -28,7 +28,7 @@ class Libraft(unittest.TestCase):
         self.output(0, *SWEEP, "--strategy", "random", "--seeds", "10", "--twin-every", "1")
 
     def test_a_swarm_sweep_finds_a_lost_commit(self) -> None:
-        swarm = "--strategy swarm --faults 30 --delay-max 10 --seeds 10000"
+        swarm = "--strategy swarm --faults 30 --max-delay 10 --seeds 10000"
         self.assertIn("in place of the committed request", self.output(1, *SWEEP, *swarm.split()))
 
     def test_the_saved_case_loses_an_acknowledged_write(self) -> None:

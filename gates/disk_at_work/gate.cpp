@@ -10,7 +10,7 @@
 
 #include <promtact/base/clock.hpp>
 #include <promtact/base/error_text.hpp>
-#include <promtact/catalog/bulk_io.hpp>
+#include <promtact/gates/bulk_io.hpp>
 #include <promtact/gates/format.hpp>
 #include <promtact/gates/storage_stack.hpp>
 

@@ -5,7 +5,7 @@
 
 #include <gmock/gmock.h>
 
-#include <promtact/catalog/bulk_io.hpp>
+#include <promtact/gates/bulk_io.hpp>
 
 #include "disk_at_work/gate.hpp"
 #include "disk_at_work/ramp_internal.hpp"

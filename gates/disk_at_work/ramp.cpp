@@ -4,7 +4,7 @@
 #include <numeric>
 #include <vector>
 
-#include <promtact/catalog/bulk_io.hpp>
+#include <promtact/gates/bulk_io.hpp>
 
 #include "disk_at_work/ramp_internal.hpp"
 #include "disk_at_work/rules_internal.hpp"

@@ -8,7 +8,7 @@
 #include <gmock/gmock.h>
 
 #include <promtact/base/durations.hpp>
-#include <promtact/catalog/bulk_io.hpp>
+#include <promtact/gates/bulk_io.hpp>
 #include <promtact/gates/runner.hpp>
 
 #include "disk_at_work/ramp_internal.hpp"

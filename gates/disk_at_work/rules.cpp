@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <string>
 
-#include <promtact/catalog/bulk_io.hpp>
+#include <promtact/gates/bulk_io.hpp>
 #include <promtact/gates/format.hpp>
 
 #include "disk_at_work/ramp_internal.hpp"

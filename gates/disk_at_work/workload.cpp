@@ -15,7 +15,7 @@
 #include <promtact/base/bytes.hpp>
 #include <promtact/base/clock.hpp>
 #include <promtact/base/file_storage.hpp>
-#include <promtact/catalog/bulk_io.hpp>
+#include <promtact/gates/bulk_io.hpp>
 #include <promtact/uring/direct_file.hpp>
 
 #include "disk_at_work/ramp_internal.hpp"

@@ -6,7 +6,7 @@
 #include <promtact/base/counted.hpp>
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/text.hpp>
-#include <promtact/catalog/bulk_io.hpp>
+#include <promtact/gates/bulk_io.hpp>
 #include <promtact/gates/disk_verdict.hpp>
 #include <promtact/gates/format.hpp>
 

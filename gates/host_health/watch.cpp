@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #include <promtact/base/clock.hpp>
-#include <promtact/catalog/bulk_io.hpp>
+#include <promtact/gates/bulk_io.hpp>
 #include <promtact/gates/disk_verdict.hpp>
 
 #include "host_health/readings_internal.hpp"

@@ -18,7 +18,7 @@ constexpr std::string_view tla_model_qualified[] = {"raft", "verification"};
 Result<void> tla_model_preflight(const GateOptions&) {
     PROMTACT_TRY(tla::find_tlc());
     // The JVM's own threads, and a TLC worker and a garbage collector for each CPU.
-    return require_tasks(32 + 2 * default_jobs());
+    return require_tasks(static_cast<std::uint32_t>(32 + 2 * default_jobs()));
 }
 
 } // namespace

@@ -7,7 +7,7 @@
 #include <promtact/base/host/control_groups.hpp>
 #include <promtact/base/host/kernel_text.hpp>
 #include <promtact/base/unique_fd.hpp>
-#include <promtact/catalog/bulk_io.hpp>
+#include <promtact/gates/bulk_io.hpp>
 #include <promtact/gates/storage_stack.hpp>
 
 #include "framework/verdict/snapshot_check_internal.hpp"

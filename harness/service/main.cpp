@@ -19,7 +19,7 @@
 #include <promtact/base/os/log.hpp>
 #include <promtact/base/os/log_queue.hpp>
 #include <promtact/base/text.hpp>
-#include <promtact/catalog/bulk_io.hpp>
+#include <promtact/gates/bulk_io.hpp>
 #include <promtact/cli/flags.hpp>
 #include <promtact/gates/qualification.hpp>
 #include <promtact/service/main.hpp>

@@ -102,7 +102,7 @@ def sweep(folder, name, steps, strategy, store, arguments):
     path = folder / f"{name}-{steps}-{store}.json"
     path.write_text(json.dumps(scenario(name, steps, store)))
     weights = ["--weights", WEIGHTS[name]] if name in WEIGHTS else []
-    delays = ["--delay-max", DELAY_MAX] if strategy == "swarm" else []
+    delays = ["--max-delay", DELAY_MAX] if strategy == "swarm" else []
     done = subprocess.run(
         [PROMTACT, "sweep", "-c", str(path), "--strategy", strategy, "--faults", FAULTS,
          "--twin-every", "64", "--json", *weights, *delays, *arguments],

@@ -123,7 +123,7 @@ std::string again(const Tool& tool, const SweepFlags& flags, std::uint64_t seed)
         text += fmt::format(" --faults {}", flags.faults);
     if (!flags.weights.empty()) text += " --weights " + flags.weights;
     if (flags.delay_max != StrategyOptions{}.delay_max)
-        text += fmt::format(" --delay-max {}", flags.delay_max);
+        text += fmt::format(" --max-delay {}", flags.delay_max);
     if (flags.seed_seconds != SweepFlags{}.seed_seconds)
         text += fmt::format(" --timeout {}s", flags.seed_seconds);
     return text + " --seeds 1 --jobs 1" + tool.command_suffix;

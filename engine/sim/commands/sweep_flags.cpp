@@ -35,7 +35,7 @@ void define(harness::FlagSet& set, const Tool& tool, SweepFlags& flags) {
         "weights=LIST", flags.weights,
         "kinds of random faults: clock=0 removes one, and crash=5,pause=1 draws only those");
     set.number(
-        "max-delay,delay-max", flags.delay_max, 0, 1'000'000,
+        "max-delay", flags.delay_max, 0, 1'000'000,
         "largest maxDelay that swarm and guided may choose, in steps");
     set.text(
         "bounds=LIST", flags.bounds,
@@ -111,7 +111,7 @@ std::string together(const harness::FlagSet& set, const SweepFlags& flags) {
         return "--runs (or --seeds) and --duration exclude each other";
     if (!flags.weights.empty() && flags.faults == 0)
         return "--weights needs --faults, the number of random faults per run";
-    if (set.given("delay-max") && flags.strategy != "swarm" && flags.strategy != "guided")
+    if (set.given("max-delay") && flags.strategy != "swarm" && flags.strategy != "guided")
         return "--max-delay needs --strategy swarm or guided";
     return {};
 }

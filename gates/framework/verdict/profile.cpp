@@ -6,7 +6,7 @@
 #include <promtact/base/durations.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/base/text/shell_word.hpp>
-#include <promtact/catalog/bulk_io.hpp>
+#include <promtact/gates/bulk_io.hpp>
 #include <promtact/gates/profile.hpp>
 
 namespace promtact::gates {

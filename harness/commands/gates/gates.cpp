@@ -22,7 +22,7 @@
 #include <promtact/base/os/terminal.hpp>
 #include <promtact/base/storage/destroy_guard.hpp>
 #include <promtact/base/text/shell_word.hpp>
-#include <promtact/catalog/bulk_io.hpp>
+#include <promtact/gates/bulk_io.hpp>
 #include <promtact/catalog/host_catalog.hpp>
 #include <promtact/cli/command.hpp>
 #include <promtact/cli/fail.hpp>

@@ -9,7 +9,7 @@
 #include <promtact/base/durations.hpp>
 #include <promtact/base/os/list_directory.hpp>
 #include <promtact/base/text.hpp>
-#include <promtact/catalog/bulk_io.hpp>
+#include <promtact/gates/bulk_io.hpp>
 
 namespace promtact::harness {
 namespace gates_profile {
