@@ -46,30 +46,30 @@ evidence-update: ## rerun the gates in full, accept and prune results/, regenera
 evidence-check: binary ## fail when a document and the results it shows disagree
 	@$(PROMTACT) evidence check
 
-test-hosts: ## compare the verdict with real etcd on modelled hosts; writes docs/accuracy/etcd-hosts.md (root; MODEL=name)
+test-hosts: ## compare the verdict with real etcd on modelled hosts; writes results/accuracy/etcd-hosts.md (root; MODEL=name)
 	@$(MAKE) --no-print-directory build PRESET=release TARGET='promtact_host promtact_model_disk'
 	@python3 -B verification/selftest/etcd_hosts/compare.py $(PROMTACT)-host build/release/verification/selftest/promtact_model_disk \
-	  $(or $(MODEL),--page docs/accuracy/etcd-hosts.md)
+	  $(or $(MODEL),--page results/accuracy/etcd-hosts.md)
 
-test-diagnoses: ## check the diagnoses of the gates on 30 generated hosts; writes docs/accuracy/watch.md (root; SEED=n)
+test-diagnoses: ## check the diagnoses of the gates on 30 generated hosts; writes results/accuracy/watch.md (root; SEED=n)
 	@$(MAKE) --no-print-directory build PRESET=release TARGET='promtact_host promtact_model_disk'
 	@python3 -B verification/selftest/etcd_hosts/diagnose.py $(PROMTACT)-host build/release/verification/selftest/promtact_model_disk \
-	  --page docs/accuracy/watch.md $(if $(SEED),--seed '$(SEED)')
+	  --page results/accuracy/watch.md $(if $(SEED),--seed '$(SEED)')
 
-test-watch: ## compare `gates watch` with the clients of 4 servers on 69 hosts; writes docs/accuracy/watch.md (root; PART=probed or campaign)
+test-watch: ## compare `gates watch` with the clients of 4 servers on 69 hosts; writes results/accuracy/watch.md (root; PART=probed or campaign)
 	@$(MAKE) --no-print-directory build PRESET=release TARGET='promtact promtact_model_disk'
 	@code=0; for part in $(or $(PART),probed campaign); do python3 -B verification/selftest/etcd_hosts/watch_$$part.py \
-	  $(PROMTACT) build/release/verification/selftest/promtact_model_disk --page docs/accuracy/watch.md || code=$$?; \
+	  $(PROMTACT) build/release/verification/selftest/promtact_model_disk --page results/accuracy/watch.md || code=$$?; \
 	  [ $$code -le 1 ] || break; done; exit $$code
 
-bench-watch: host-binary ## measure what `gates watch` costs a busy etcd; writes docs/accuracy/watch.md (root)
-	@python3 -B verification/selftest/etcd_hosts/watch_cost.py $(PROMTACT)-host --page docs/accuracy/watch.md
+bench-watch: host-binary ## measure what `gates watch` costs a busy etcd; writes results/accuracy/watch.md (root)
+	@python3 -B verification/selftest/etcd_hosts/watch_cost.py $(PROMTACT)-host --page results/accuracy/watch.md
 
 findings: binary ## show the bugs of docs/findings.md, installing those from Debian sid into build/findings (root; FINDING=name, RUNS=n, VERSIONS=latest)
 	@python3 -B verification/selftest/findings/gallery.py --promtact $(PROMTACT) --install --keep build/findings/evidence \
 	  $(if $(VERSIONS),--versions '$(VERSIONS)') $(if $(RUNS),--runs '$(RUNS)') $(FINDING)
 
-published-bugs: binary ## run powercut on the releases of docs/accuracy/storage-bugs.md and update its table (root; BUG=name, CACHE=dir, QUICK=1)
+published-bugs: binary ## run powercut on releases with published bugs; writes results/accuracy/storage-bugs.md (root; BUG=name, CACHE=dir, QUICK=1)
 	@python3 -B verification/selftest/findings/published.py --promtact $(PROMTACT) $(if $(CACHE),--cache '$(CACHE)') \
 	  $(if $(QUICK),--quick) $(BUG)
 
@@ -82,7 +82,7 @@ chaos-scores: ## test chaos on generated bugs and their correct twins (root)
 	$(REFUSE_BINARY)
 	@$(MAKE) --no-print-directory test FILTER='^ChaosSubjects[.]' SEEDS=
 
-published-cluster-bugs: binary ## search the releases of docs/accuracy/cluster-bugs.md and update its tables (root; BUG=name, STEPS=list, CACHE=dir, FLAGS=options)
+published-cluster-bugs: binary ## search releases with published bugs; writes results/accuracy/cluster-bugs.md (root; BUG=name, STEPS=list, CACHE=dir, FLAGS=options)
 	@python3 -B verification/selftest/findings/published_clusters.py --promtact $(PROMTACT) $(if $(STEPS),--steps '$(STEPS)') $(if $(CACHE),--cache '$(CACHE)') $(FLAGS) $(BUG)
 
 verify: build ## checks of the checks: registered tests, lint's own tests

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright the Promtact authors
-"""Runs chaos on the broken and the fixed release of each bug in docs/accuracy/cluster-bugs.md.
+"""Runs chaos on the broken and the fixed release of each bug in results/accuracy/cluster-bugs.md.
 
 Each step replaces its entry in clusters/results, so bugs and steps can run separately. A search
 with another binary discards all earlier searches. Needs root.

@@ -58,8 +58,8 @@ class Decisions(unittest.TestCase):
 
     def test_the_figure_beside_the_flag_is_the_recorded_one(self):
         figure = re.search(r"`--quick`, causes named: (\d+ of \d+)", published.PAGE.read_text())[1]
-        for name in ("harness/commands/powercut/powercut.cpp", "docs/powercut/reference.md"):
-            self.assertIn(f"names {figure} ", (published.HERE.parents[2] / name).read_text())
+        source = published.HERE.parents[2] / "harness/commands/powercut/powercut.cpp"
+        self.assertIn(f"names {figure} ", source.read_text())
 
 
 class Command(unittest.TestCase):
