@@ -97,8 +97,7 @@ std::map<std::string, std::string> all_pages() {
     return pages;
 }
 
-/// What is wrong with a line such as "  --runs, --seeds NUMBER". docs/reference/commands.md has
-/// the table.
+/// What is wrong with a line such as "  --runs, --seeds NUMBER". harness/README.md has the names.
 std::string flag_problem(const std::string& line) {
     static const std::set<std::string> older{
         "--delay-max", "--dir",     "--folder", "--kinds",      "--lifetime", "--minutes",
