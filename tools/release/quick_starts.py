@@ -18,12 +18,12 @@ from pathlib import Path
 from typing import Iterator
 
 # How many shell blocks of each page are its quick start, not counting the copy of the examples.
-PAGES = {"README.md": 99, "docs/README.md": 99, "docs/start.md": 99, "docs/findings.md": 2,
+PAGES = {"README.md": 99, "docs/README.md": 99, "docs/start.md": 99, "docs/findings.md": 1,
          "docs/chaos/guide.md": 1, "docs/hosts/guide.md": 1, "docs/powercut/guide.md": 1,
          "docs/service/guide.md": 1, "docs/reference/histories.md": 2,
          "docs/simulate/cpp.md": 1, "docs/simulate/guide.md": 1, "docs/simulate/library.md": 99,
          "docs/simulate/runtimes.md": 1,
-         "docs/internals/raft-spec.md": 1, "docs/internals/service-sim.md": 1}
+         "docs/internals/raft-spec.md": 1, "raft/service/sim/README.md": 1}
 FINDS_A_BUG = re.compile(r"#.*(\bexits? 1\b|: fails$)|--protocol (x\d|forgets-)"
                          r"|^[^#]*(sqlite-off|stale-read|no-fsync|redis-failover|write-skew)"
                          r"|sweep -c abd/")

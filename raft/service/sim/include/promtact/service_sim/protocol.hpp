@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// The key-value service as a protocol of the simulator. Manual: docs/internals/service-sim.md.
+// The key-value service as a protocol of the simulator. Manual: raft/service/sim/README.md.
 #pragma once
 
 #include <promtact/sim/session.hpp>
