@@ -4,6 +4,7 @@
 
 import json
 import pathlib
+import re
 import unittest
 
 import jsonschema
@@ -34,8 +35,18 @@ class Schema(unittest.TestCase):
         for wrong in ({"workload": {"held": "1s"}}, {"workload": {"maxSteps": 1}},
                       {"faults": [{**crash, "during": 1}]}, {"faults": [{**crash, "times": 0}]},
                       {"faults": [{**crash, "on": {"event": "sink"}}]},
-                      {"faults": [{"type": "quiet", "nodes": 1}]}):
+                      {"faults": [{"type": "quiet", "nodes": 1}]},
+                      {"cluster": {"program": ["db"]}}, {"cluster": {"command": "db"}},
+                      {"cluster": {"client": {"rate": 0}}},
+                      {"cluster": {"roles": {"db": {"nodes": 1, "setup": "true"}}}},
+                      {"cluster": {"actions": [{"type": "reboot", "nodes": 1}]}}):
             self.assertFalse(VALIDATOR.is_valid({**base, **wrong}), wrong)
+
+    def test_has_every_field_that_chaos_reads(self):
+        source = "".join(path.read_text() for path in ROOT.glob("verification/chaos/plan/*.cpp"))
+        read = set(re.findall(r'\.(?:optional_\w+|require_\w+|any)\("(\w+)"', source))
+        self.assertGreater(len(read), 60)
+        self.assertEqual(read - set(re.findall(r'"(\w+)": \{', json.dumps(SCHEMA))), set())
 
 
 if __name__ == "__main__":

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 # Copyright the Promtact authors
-"""Derives invalid scenarios and the tables of docs/reference/scenario.md from scenario.schema.json.
+"""Derives invalid scenarios and the manual's tables of fields from scenario.schema.json.
 
 --cases prints the scenarios for bad_scenarios_test.cpp. For every field of the schema: a wrong
 type, a value below and above its range, the field twice, the field missing where it is required,
@@ -9,11 +9,13 @@ and for every object one unknown field. Without a flag the tables are written; -
 """
 import json
 import pathlib
+import re
 import sys
 
 HERE = pathlib.Path(__file__).parent
 SCHEMA = HERE.parent / "scenario.schema.json"
 DOCUMENT = HERE.parents[2] / "docs" / "reference" / "scenario.md"
+CLUSTER_PAGE = HERE.parents[2] / "docs" / "chaos" / "cluster.md"
 BASE = [("seed", "0x4A2C"), ("nodes", 3), ("steps", 100)]
 NODE_FIELDS = ("a", "b", "nodes", "from", "to")
 # The page explains these once, above its tables.
@@ -137,9 +139,15 @@ def cells(definition, name):
     return f"{unit_of(field)} | {default} | {field.get('description', '')}"
 
 
+def common_fields(definition):
+    """The fields that the manual's tables show. Only the schema describes those with x-rare."""
+    return {name: field for name, field in definition["properties"].items()
+            if not field.get("x-rare")}
+
+
 def table(definition):
     rows = ["| field | unit | default | meaning |", "|---|---|---|---|"]
-    rows += [f"| `{name}` | {cells(definition, name)} |" for name in definition["properties"]
+    rows += [f"| `{name}` | {cells(definition, name)} |" for name in common_fields(definition)
              if name not in ("workload", "operations", "faults", "expect")]  # they have sections
     return "\n".join(rows)
 
@@ -151,7 +159,7 @@ def fault_tables():
     for one in schema["properties"]["faults"]["items"]["oneOf"]:
         definition = resolve(one)
         kind = f"`{definition['properties']['type']['const']}`"
-        names = [name for name in definition["properties"] if name not in ("type", "start", "end")]
+        names = [name for name in common_fields(definition) if name not in ("type", "start", "end")]
         nodes = ", ".join(f"`{name}`" if name in definition["required"] else f"[`{name}`]"
                           for name in names if name in NODE_FIELDS)
         only = "" if "simulator" in definition["x-runners"] else "; chaos only"
@@ -180,13 +188,33 @@ def rendered_document():
     return head + "<!-- generated -->\n\n" + rendered_tables()
 
 
+def cluster_table(definition):
+    rows = ["| Field | Meaning |", "|---|---|"]
+    for name, field in common_fields(definition).items():
+        default = field.get("x-default")
+        if "default" in field:
+            default = "`" + json.dumps(field["default"]).strip('"') + "`"
+        ending = f" Default: {default}." if default else ""
+        rows.append(f"| `{name}` | {field['description']}{ending} |")
+    return "\n".join(rows)
+
+
+def rendered_cluster_page():
+    """Replaces the table below each comment that names a definition of the schema."""
+    return re.sub(r"(<!-- schema:(\w+) -->\n\n)(?:\|.*\n)+",
+                  lambda found: found[1] + cluster_table(schema["$defs"][found[2]]) + "\n",
+                  CLUSTER_PAGE.read_text())
+
+
 def main():
     if "--cases" in sys.argv:
         sys.stdout.write("".join(f"## {name}\n{body}" for name, body in cases()))
-    elif "--check" not in sys.argv:
-        DOCUMENT.write_text(rendered_document())
-    elif DOCUMENT.read_text() != rendered_document():
-        sys.exit(f"{DOCUMENT} does not follow scenario.schema.json: run {sys.argv[0]}")
+        return
+    for page, wanted in ((DOCUMENT, rendered_document()), (CLUSTER_PAGE, rendered_cluster_page())):
+        if "--check" not in sys.argv:
+            page.write_text(wanted)
+        elif page.read_text() != wanted:
+            sys.exit(f"{page} does not follow scenario.schema.json: run {sys.argv[0]}")
 
 
 main()
