@@ -4,6 +4,7 @@
 #include <sstream>
 
 #include <promtact/base/host/block_counters.hpp>
+#include <promtact/base/host/kernel_text.hpp>
 #include <promtact/base/os/list_directory.hpp>
 #include <promtact/base/text.hpp>
 
