@@ -27,6 +27,9 @@ function(promtact_settings target)
                                   POSITION_INDEPENDENT_CODE ON)
   target_compile_options(${target} PRIVATE ${PROMTACT_WARNINGS} -fno-omit-frame-pointer
                          "-ffile-prefix-map=${PROJECT_SOURCE_DIR}=.")
+  # g++ can split off a cold part of 0 bytes. lld then takes its unwind entry for that of the next function, and an
+  # exception which passes through that function aborts the program.
+  target_compile_options(${target} PRIVATE $<$<COMPILE_LANG_AND_ID:CXX,GNU>:-fno-reorder-blocks-and-partition>)
   # By default arm64 has an unsigned char and rounds a * b + c once. Results must equal those of x86-64.
   if(CMAKE_SYSTEM_PROCESSOR STREQUAL aarch64)
     target_compile_options(${target} PRIVATE -fsigned-char -ffp-contract=off -Wno-psabi)

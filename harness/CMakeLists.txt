@@ -167,5 +167,9 @@ if(PROMTACT_OLDER_BINARY)
   promtact_script_test(Service.RollingUpgrade LABELS unit script harness
     COMMAND ${roll} "${PROMTACT_OLDER_BINARY}" $<TARGET_FILE:promtact>)
 endif()
+if(CMAKE_CXX_COMPILER_ID STREQUAL GNU AND NOT PROMTACT_SANITIZE)
+  promtact_script_test(Harness.NoUnwindEntryIsEmpty LABELS unit script harness
+    COMMAND sh harness/tests/unwind_test.sh $<TARGET_FILE:promtact>)
+endif()
 promtact_script_test(Harness.ReleasedCasesReplay
   COMMAND sh harness/tests/released_cases_test.sh $<TARGET_FILE:promtact> LABELS unit harness)

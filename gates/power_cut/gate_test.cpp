@@ -307,7 +307,7 @@ class PowerCutWalTools : public PowerCutGate {
 
     Operation import_into(const std::string& name) const {
         const auto run = [this, name](const Path& directory) -> Result<void> {
-            PROMTACT_TRY(wal({"import", directory / name, "-from", scratch_ / "export"}));
+            PROMTACT_TRY(wal({"import", directory / name, "-file", scratch_ / "export"}));
             return {};
         };
         return {.run = run, .check = [this, name, run](const Path& directory, bool completed) {

@@ -30,8 +30,8 @@ class HostBuild(unittest.TestCase):
         targets = set(re.findall(r"CMakeFiles/promtact_?(\w*)\.dir/\S+\.o\b", commands))
         # Only optimised g++ builds have the precompiled standard headers.
         self.assertEqual(targets - {"cold_headers", "hot_headers"}, {
-            "base", "build_info", "chaos_network", "cli", "ebpf", "gate_fleet", "gate_peer",
-            "gate_stalls", "gates", "gates_commands", "host", "host_gates", "netns", "uring", "wal",
+            "base", "build_info", "chaos_network", "cli", "ebpf", "fleet", "http", "peer", "watch",
+            "gates", "gates_commands", "host", "host_gates", "netns", "uring", "wal",
             "probe", "wal_uring"})
 
     def test_has_the_host_gates_of_the_full_program(self):

@@ -6,7 +6,7 @@
    An event is either an action with its arguments, which must be enabled, or
    an observation of the core, which must agree with the current state. Each
    event has at most one successor, so TLC reports a deadlock exactly where a
-   run leaves the specification. verification/tla/trace writes the runs.  *)
+   run leaves the specification. verification/model/trace writes the runs.  *)
 EXTENDS Raft, TLC, Json
 
 Runs == ndJsonDeserialize("traces.ndjson")
