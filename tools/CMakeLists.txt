@@ -2,7 +2,7 @@
 # Copyright the Promtact authors
 #
 # The checks that check us.
-promtact_script_test(lint.rules_fire LABELS lint COMMAND python3 "${CMAKE_CURRENT_SOURCE_DIR}/tidy_test.py")
+promtact_script_test(lint.rules_fire LABELS lint COMMAND python3 tools/lint/tidy_test.py)
 promtact_script_test(Ci.LevelsLoseNoCheck LABELS lint
   COMMAND python3 -B tools/build/levels_test.py "${PROJECT_BINARY_DIR}")
 promtact_script_test(Make.JobsSudoAndOutput LABELS lint COMMAND python3 -B tools/build/make_test.py)
