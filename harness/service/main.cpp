@@ -19,8 +19,8 @@
 #include <promtact/base/os/log.hpp>
 #include <promtact/base/os/log_queue.hpp>
 #include <promtact/base/text.hpp>
-#include <promtact/gates/bulk_io.hpp>
 #include <promtact/cli/flags.hpp>
+#include <promtact/gates/bulk_io.hpp>
 #include <promtact/gates/qualification.hpp>
 #include <promtact/service/main.hpp>
 #include <promtact/service/server.hpp>

@@ -22,12 +22,12 @@
 #include <promtact/base/os/terminal.hpp>
 #include <promtact/base/storage/destroy_guard.hpp>
 #include <promtact/base/text/shell_word.hpp>
-#include <promtact/gates/bulk_io.hpp>
 #include <promtact/catalog/host_catalog.hpp>
 #include <promtact/cli/command.hpp>
 #include <promtact/cli/fail.hpp>
 #include <promtact/cli/flags.hpp>
 #include <promtact/cli/word.hpp>
+#include <promtact/gates/bulk_io.hpp>
 #include <promtact/gates/campaign.hpp>
 #include <promtact/gates/compare.hpp>
 #include <promtact/gates/qualification.hpp>

@@ -216,7 +216,6 @@ record_fault(Executor& executor, const Subject& subject, const FirstRun& first, 
     const Scenario& base = *fault.base;
     const Plan& plan = subject.plan;
     const bool kill = fault.sync.kind == SyncFault::Kind::hold;
-    const Call call = fault.error.fault.call;
     const bool survey = fault.sync.kind == SyncFault::Kind::none &&
                         fault.error.fault.kind == crash_model::CallFault::Kind::none;
     // A slower run must still get as far as the last call of the recorded one.
@@ -232,8 +231,8 @@ record_fault(Executor& executor, const Subject& subject, const FirstRun& first, 
     Backend& backend = executor.backend();
     const bool reopens = base.parent != nullptr;
     // After a failed sync of a directory, the file system needs a new backend.
-    const bool restarts =
-        subject.restarts && (kill || plan.io_errors.value_or(true)) && call != Call::sync;
+    const bool restarts = subject.restarts && (kill || plan.io_errors.value_or(true)) &&
+                          fault.error.fault.call != Call::sync;
     bool booted = false;
     const Result<Outcome> outcome = executor.repeatably([&]() -> Result<Outcome> {
         booted = false;
