@@ -530,9 +530,10 @@ FlagSet::Outcome FlagSet::evaluate(std::span<const std::string> arguments) {
         return state.refused(*problem, is_value ? "" : state.correction());
     }
     for (const auto& [flag, spelled, value] : state.assignments) {
-        if (const std::string rule = flag->store(value); !rule.empty())
+        if (const std::string rule = flag->store(value); !rule.empty()) {
             return state.refused(
                 fmt::format("flag {} is {}, {}", shown(spelled), shown(value), rule));
+        }
     }
     if (state.positionals) *state.positionals->target = std::move(words);
     return {};

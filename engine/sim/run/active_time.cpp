@@ -66,9 +66,10 @@ std::vector<std::chrono::nanoseconds> descendants_cpu_time(const std::vector<int
     const std::vector<TaskStat> all = read_tasks();
     std::vector<std::chrono::nanoseconds> times(processes.size());
     for (std::size_t i = 0; i < processes.size(); ++i) {
-        for (const TaskStat& one : process_tree(processes[i], all))
+        for (const TaskStat& one : process_tree(processes[i], all)) {
             times[i] +=
                 time_of_ticks(one.children_ticks + (one.id == processes[i] ? 0 : one.own_ticks));
+        }
     }
     return times;
 }
