@@ -186,9 +186,10 @@ Result<DiskUser> find_process(std::uint32_t pid) {
 
 std::optional<DiskUser> oldest_of(const Processes& processes) {
     std::set<std::pair<std::uint64_t, std::uint32_t>> by_start;
-    for (const std::uint32_t pid : processes)
+    for (const std::uint32_t pid : processes) {
         if (const auto task = read_task_stat(proc_folder(pid)))
             by_start.emplace(task->start_ticks, pid);
+    }
     for (const auto& [start, pid] : by_start)
         if (const Result<DiskUser> found = find_process(pid)) return *found;
     return std::nullopt;

@@ -100,9 +100,10 @@ Statistics read_statistics(std::uint32_t pid, const std::vector<BlockDeviceFacts
         read.cpu_wait_ns[thread] =
             number_in_column(text_of(threads + thread + "/schedstat"), 1).value_or(0);
     }
-    if (const auto io = read_trimmed(proc_folder(pid) + "/io"))
+    if (const auto io = read_trimmed(proc_folder(pid) + "/io")) {
         read.own_bytes = keyed_number(*io, "read_bytes").value_or(0) +
                          keyed_number(*io, "write_bytes").value_or(0);
+    }
     for (const BlockDeviceFacts& disk : disks)
         read.disks.push_back(read_disk(pid, disk));
     return read;

@@ -114,9 +114,10 @@ int peer(std::span<const std::string> arguments) {
     if (command.empty()) return fail_verb({Errc::invalid_argument, 0, "a command must follow --"});
     const Result<UniqueFd> where = chaos::open_peer(run);
     if (!where) return fail_verb(where.error());
-    if (::setns(where->get(), CLONE_NEWNET) != 0)
+    if (::setns(where->get(), CLONE_NEWNET) != 0) {
         return fail_verb(
             Error::from_errno(errno, "enter the peer's namespace: needs CAP_SYS_ADMIN"));
+    }
     std::vector<char*> words(command.size() + 1);
     std::ranges::transform(command, words.begin(), [](std::string& word) { return word.data(); });
     static_cast<void>(std::signal(SIGXFSZ, SIG_DFL)); // main() ignores it

@@ -60,9 +60,10 @@ int run_gates_listen(std::span<const std::string> arguments) {
 
     const InterruptGuard guard;
     Result<gates::Listener> listener = gates::Listener::open(options);
-    if (!listener)
+    if (!listener) {
         return fail(
             "gates listen", describe(listener.error()), listener.error().sys_errno == 0 ? 2 : 1);
+    }
     const gates::Peer peer = listener->peer();
     if (!gates_listen::print(fmt::format(
             "listening on {0} (TCP and UDP) for {2}\ntoken {1}\non the host to test:\n"

@@ -252,9 +252,10 @@ int run_probe(std::span<const std::string> arguments) {
     } else {
         print_verdict(report);
         const bool coloured = wants_colour(stdout);
-        if (options.report)
+        if (options.report) {
             std::fputs(
                 (answer_lines(answer) + "\n\n" + probe::as_text(report, coloured)).c_str(), stdout);
+        }
     }
     return report.setup_error.empty() ? 0 : 1;
 }

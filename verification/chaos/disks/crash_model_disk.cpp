@@ -168,9 +168,10 @@ Result<void> PosixDisk::power_on(std::optional<std::uint32_t> id) {
     const crash_model::Model model(*std::move(recording), sector_bytes);
     const crash_model::Crash crash =
         id ? crash_model::draw_crash(model, seed_of_cut(*id)) : crash_model::Crash{model.size()};
-    if (id)
+    if (id) {
         record_cut(
             *id, used_, count_bytes(model, crash), crash_model::describe_losses(model, crash));
+    }
     crash_model::Image image = model.image(crash);
     // An image keeps every write that led to it, until its files are copied.
     if (memory_of(image) > bytes_max_ / 16) {

@@ -314,9 +314,10 @@ std::string describe_end(int code) {
          {SIGSEGV, "SIGSEGV"},
          {SIGPIPE, "SIGPIPE"},
          {SIGTERM, "SIGTERM"}}};
-    for (const auto& [number, name] : names)
+    for (const auto& [number, name] : names) {
         if (code == 128 + number)
             return sandbox::describe_exit(code) + " (" + std::string(name) + ")";
+    }
     return sandbox::describe_exit(code);
 }
 

@@ -92,9 +92,10 @@ class EpisodeLayout {
         if (!item.is_action()) item.timing.length_ns = length_ns;
         if (on && on->only_thread) item.process.clear();
         Placed placed{push(item, on), begin_ns, length_ns, source_};
-        if (item.is_inbound())
+        if (item.is_inbound()) {
             placed.nodes =
                 nodes == source_ ? context_.positions[choice.position].draw(dice_) : nodes;
+        }
         // A server reads most files only when it starts.
         if (item.disk == DiskAction::bitrot) {
             push(

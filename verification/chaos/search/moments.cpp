@@ -139,9 +139,10 @@ std::uint64_t Observations::learn(
     PROMTACT_ASSERT(items.size() == outcomes.size());
     note_steps(report);
     if (report.load_end_ns) note_misses(items, outcomes);
-    for (const auto& [node, used] : report.ports)
+    for (const auto& [node, used] : report.ports) {
         ports[positions_[position_at(positions_, report, node, 0)].group].insert(
             used.begin(), used.end());
+    }
     std::uint64_t calm_ns = UINT64_MAX;
     std::uint64_t faults = 0;
     for (std::size_t index = 0; index < items.size(); ++index) {

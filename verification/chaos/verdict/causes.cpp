@@ -133,9 +133,10 @@ class Finder {
             const bool there = window.node == any_node || one.action.node == window.node ||
                                one.action.kind == ActionKind::run;
             const bool over = one.finished && one.end_ns < window.begin_ns;
-            if (one.started && there && !over && one.begin_ns <= window.end_ns)
+            if (one.started && there && !over && one.begin_ns <= window.end_ns) {
                 titles.push_back(
                     action_title(one.action) + " at " + strings::seconds_text(one.begin_ns, 3));
+            }
         }
         if (titles.size() > faults_max) {
             titles[faults_max] = fmt::format("and {} more", titles.size() - faults_max);

@@ -145,10 +145,11 @@ void add_leader_overlaps(history::Run& page, const Report& report) {
     for (const LeaderOverlap& one : report.leader_overlaps) {
         if (row.spans.size() == drawn_max) break;
         row.spans.push_back({both(one), one.begin_ns, one.end_ns});
-        if (row.spans.size() <= rows_max)
+        if (row.spans.size() <= rows_max) {
             table.rows.push_back(
                 {both(one), strings::seconds_text(one.begin_ns, 2),
                  strings::seconds_text(one.end_ns, 2)});
+        }
     }
     page.alerts.push_back(std::move(row));
     page.findings.push_back(std::move(table));

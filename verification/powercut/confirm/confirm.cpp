@@ -137,9 +137,10 @@ Result<crash_model::Originals> replay(
         PROMTACT_TRY(replayer.apply(op));
     // A sync is replayed when it was called, before what other threads wrote while it ran.
     std::multimap<Index, Index> syncs;
-    for (Index index = from; index < crash.point; ++index)
+    for (Index index = from; index < crash.point; ++index) {
         if (model.op(index).call == crash_model::Call::sync)
             syncs.emplace(model.op(index).began, index);
+    }
     auto next = crash.losses.begin();
     std::set<crash_model::Inode> damaged;
     bool shut_down = false;

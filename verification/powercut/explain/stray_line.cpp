@@ -39,9 +39,10 @@ Result<void> refuse_stray_line(
     const crash_model::Model& model = scenario.model;
     const std::string_view line = model.op(cause.witness).data;
     std::map<std::string, std::string> by_form;
-    for (const crash_model::Op& op : model.recording().ops)
+    for (const crash_model::Op& op : model.recording().ops) {
         if (op.call == crash_model::Call::acknowledge)
             by_form[form_of(op.data)].append(op.data) += '\n';
+    }
     by_form.erase(form_of(line));
     constexpr int forms_max = 3; // the commonest
     for (int tried = 0; tried < forms_max && !by_form.empty(); ++tried) {

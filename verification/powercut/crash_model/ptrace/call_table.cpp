@@ -29,9 +29,10 @@ std::vector<trace::ArgumentTest> conditions_of(const Rule& rule, const Extras& e
     constexpr std::uint32_t escapes =
         CLONE_UNTRACED | CLONE_NEWNS | CLONE_NEWUSER | CLONE_NEWPID | CLONE_NEWNET | CLONE_NEWIPC;
     if (rule.kind == Kind::mprotect) return {argument_has_any(2, PROT_WRITE)};
-    if (rule.kind == Kind::open && rule.flags >= 0 && !extras.opens && !extras.lookups)
+    if (rule.kind == Kind::open && rule.flags >= 0 && !extras.opens && !extras.lookups) {
         return {
             argument_has_any(static_cast<std::size_t>(rule.flags), O_ACCMODE | O_CREAT | O_TRUNC)};
+    }
     switch (rule.number) {
     case SYS_mmap: {
         const std::uint32_t types = extras.reads ? MAP_SHARED | MAP_PRIVATE : MAP_SHARED;
@@ -41,9 +42,10 @@ std::vector<trace::ArgumentTest> conditions_of(const Rule& rule, const Extras& e
         return {{.index = 1, .value = 'T' << 8, .differs = 0xff00}};
     case SYS_fcntl: {
         std::vector tests{argument_is(1, F_SETOWN), argument_is(1, F_SETOWN_EX)};
-        for (const int command : lock_commands)
+        for (const int command : lock_commands) {
             if (extras.lookups)
                 tests.push_back(argument_is(1, static_cast<std::uint32_t>(command)));
+        }
         return tests;
     }
     case SYS_prctl:
