@@ -59,7 +59,10 @@ bool Driver::refuses_reads(std::uint32_t node) {
 bool Driver::refuses_updates(std::uint32_t node) {
     const std::lock_guard lock(mutex_);
     const auto leads = [this](const Connection& one) { return claims_.contains(one.node); };
-    return !followers_update_ && followers_.contains(node) &&
+    // At startup, a follower's first status may come later than the leader's.
+    const bool follows =
+        phase_ == Phase::warming_up ? !claims_.contains(node) : followers_.contains(node);
+    return !followers_update_ && follows &&
            std::ranges::any_of(workers_, [&leads](const Worker& one) {
                return !one.mix.read_only && std::ranges::any_of(one.connections, leads);
            });
