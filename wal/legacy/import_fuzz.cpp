@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-// The importer on any bytes, and on the same bytes with the checksum mended: no answer may be
+// The importer on any bytes, and on the same bytes with the checksum repaired: no answer may be
 // inconsistent with the bytes it was read from.
 #include <algorithm>
 #include <cstdint>
