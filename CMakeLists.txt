@@ -3,7 +3,7 @@
 #
 # Promtact: options, then one add_subdirectory per unit in layer order (cmake/layers.txt).
 cmake_minimum_required(VERSION 3.25)
-project(promtact VERSION 0.9.0 LANGUAGES C CXX
+project(promtact VERSION 0.10.0 LANGUAGES C CXX
         DESCRIPTION "Finds lost writes and consistency bugs in replicated systems")
 
 option(PROMTACT_KERNEL "Build the units that touch the kernel (uring, ebpf, netns, gates)" ${PROJECT_IS_TOP_LEVEL})
