@@ -144,7 +144,7 @@ class AuditCache(Project):
             server.listen(100)
             self.expect(self.shell(f"ASK=1 {command}", 1), FOUND)
         self.assertEqual(os.listdir("cache/promtact"), ["packages"])
-        sweep = "FAIL=1 promtact sweep -c s.json --jobs 1 --keep-going --shrink-runs 0"
+        sweep = "FAIL=1 promtact sweep -c s.json --faults 0 --jobs 1 --keep-going --shrink-runs 0"
         few, more = (self.audits(f"{sweep} --runs {runs} -- ./node", 1) for runs in (3, 6))
         self.assertEqual(more - few, 3)
 
