@@ -11,26 +11,26 @@ namespace {
 
 // Values below 256 have a bucket each. Above, each power of two is cut into 128 equal parts.
 constexpr std::uint32_t linear_buckets = 256;
-constexpr std::uint32_t parts_log2 = 7;
-constexpr std::uint32_t parts = 1U << parts_log2;
-static_assert(linear_buckets == 2 * parts); // so that the first cut power of two continues it
+constexpr std::uint32_t sub_buckets_log2 = 7;
+constexpr std::uint32_t sub_buckets = 1U << sub_buckets_log2;
+static_assert(linear_buckets == 2 * sub_buckets); // so that the first cut power of two continues it
 
 std::size_t bucket_of(std::uint64_t value) noexcept {
     if (value < linear_buckets) return value;
     const auto exponent = static_cast<std::uint32_t>(std::bit_width(value)) - 1; // >= 8
-    const std::uint32_t shift = exponent - parts_log2;
-    const std::uint64_t part = (value >> shift) - parts; // 0 .. 127
-    PROMTACT_ASSERT(part < parts);
-    return linear_buckets + (exponent - 8) * parts + part;
+    const std::uint32_t shift = exponent - sub_buckets_log2;
+    const std::uint64_t part = (value >> shift) - sub_buckets; // 0 .. 127
+    PROMTACT_ASSERT(part < sub_buckets);
+    return linear_buckets + (exponent - 8) * sub_buckets + part;
 }
 
 Histogram::Bucket edges_of(std::size_t index) noexcept {
     if (index < linear_buckets) return {.low = index, .high = index, .count = 0};
     const std::size_t above = index - linear_buckets;
-    const auto exponent = static_cast<std::uint32_t>(above / parts) + 8;
+    const auto exponent = static_cast<std::uint32_t>(above / sub_buckets) + 8;
     PROMTACT_ASSERT(exponent < 63);
-    const std::uint64_t part = above % parts + parts;
-    const std::uint32_t shift = exponent - parts_log2;
+    const std::uint64_t part = above % sub_buckets + sub_buckets;
+    const std::uint32_t shift = exponent - sub_buckets_log2;
     const std::uint64_t low = part << shift;
     return {.low = low, .high = low + ((std::uint64_t{1} << shift) - 1), .count = 0};
 }

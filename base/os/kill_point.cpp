@@ -18,7 +18,7 @@ std::uint64_t armed_from_environment() noexcept {
     return text.has_value() ? parse_u64(*text).value_or(0) : 0;
 }
 
-std::atomic<std::uint64_t> passed{0};
+std::atomic<std::uint64_t> points_passed{0};
 std::atomic<std::uint64_t>& armed() noexcept {
     static std::atomic<std::uint64_t> at{armed_from_environment()};
     return at;
@@ -27,13 +27,13 @@ std::atomic<std::uint64_t>& armed() noexcept {
 } // namespace
 
 void kill_point() noexcept {
-    const std::uint64_t number = passed.fetch_add(1, std::memory_order_relaxed) + 1;
+    const std::uint64_t number = points_passed.fetch_add(1, std::memory_order_relaxed) + 1;
     if (number == armed().load(std::memory_order_relaxed))
         static_cast<void>(::kill(::getpid(), SIGKILL));
 }
 
 std::uint64_t kill_points_passed() noexcept {
-    return passed.load(std::memory_order_relaxed);
+    return points_passed.load(std::memory_order_relaxed);
 }
 
 void arm_kill_point(std::uint64_t n) noexcept {
