@@ -257,7 +257,7 @@ class Membership(Verdicts):
 
     def test_a_change_that_is_never_reported_is_vacuous(self):
         self.proxies("does not report", do("remove", 40, 2))
-        self.expect(self.simulate(VACUOUS), 'no "members" effect')
+        self.expect(self.simulate(VACUOUS), "no reported configuration has shown the change")
 
 
 class Eventually(Verdicts):

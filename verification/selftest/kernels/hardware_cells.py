@@ -327,7 +327,8 @@ def failing_drives() -> str:
     with remounted(device):
         shell(f"sudo promtact probe {PROFILE}", f"^This host is NOT qualified.*{device[5:]}")
         unseen = rows(gates("hardware_health", 0, sudo=""))["hardware_drive"]
-    expect(unseen["result"] == "not run" and "root" in unseen["detail"], str(unseen))
+    # QEMU's NVMe drive has a hypervisor's model name. smartctl() tests the advice to run as root.
+    expect(unseen["result"] == "not run" and device[5:] in unseen["detail"], str(unseen))
     return "fail; not run without root"
 
 
