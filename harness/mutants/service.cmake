@@ -13,12 +13,14 @@ list(TRANSFORM log_sources PREPEND "wal/")
 list(APPEND sources raft/client/retrier.cpp ${log_sources})
 set(out "${CMAKE_CURRENT_BINARY_DIR}/generated_service")
 set(generated "${out}/mutants.cpp")
+set(folders "")
 foreach(source IN LISTS sources)
   string(REPLACE "/" "_" name "${source}")
   list(APPEND generated "${out}/${name}")
   cmake_path(GET source PARENT_PATH folder)
   cmake_path(GET folder FILENAME group)
   set_source_files_properties("${out}/${name}" PROPERTIES UNITY_GROUP ${group})
+  list(APPEND folders "${PROJECT_SOURCE_DIR}/${folder}")
 endforeach()
 list(TRANSFORM sources PREPEND "${PROJECT_SOURCE_DIR}/" OUTPUT_VARIABLE inputs)
 add_custom_command(OUTPUT ${generated}
@@ -28,11 +30,7 @@ add_custom_command(OUTPUT ${generated}
 promtact_executable(service_mutants SOURCES service_main.cpp ${generated}
                     DEPENDS promtact::service_sim promtact::client)
 target_include_directories(service_mutants PRIVATE "$<TARGET_PROPERTY:promtact_raft_service,INCLUDE_DIRECTORIES>"
-                           "${PROJECT_SOURCE_DIR}/raft/client" "${PROJECT_SOURCE_DIR}/wal"
-                           "${PROJECT_SOURCE_DIR}/wal/core"
-                           "${PROJECT_SOURCE_DIR}/wal/format"
-                           "${PROJECT_SOURCE_DIR}/wal/legacy"
-                           "${PROJECT_SOURCE_DIR}/wal/storage")
+                           ${folders} "${PROJECT_SOURCE_DIR}/wal")
 set_target_properties(service_mutants PROPERTIES EXCLUDE_FROM_ALL TRUE
                       RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/bin")
 promtact_cold(service_mutants)
