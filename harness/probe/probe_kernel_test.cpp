@@ -3,7 +3,7 @@
 //
 // The built promtact-probe on this kernel: complete, quick, honest about what it may not see, and
 // gone without a trace.
-#include <chrono>
+#include <algorithm>
 #include <filesystem>
 #include <sstream>
 
@@ -23,11 +23,14 @@ namespace promtact::harness::testing {
 namespace {
 
 namespace fs = std::filesystem;
+using ::testing::AllOf;
 using ::testing::AnyOf;
 using ::testing::ContainsRegex;
 using ::testing::ElementsAre;
 using ::testing::Eq;
+using ::testing::Gt;
 using ::testing::HasSubstr;
+using ::testing::Lt;
 
 Launch probe(std::vector<std::string> flags) {
     Launch launch{.program = built("promtact"), .argv = {"promtact-probe"}};
@@ -141,14 +144,31 @@ TEST(Probe, UnderASeccompFilterIsDeniedAndSaysSo) {
     EXPECT_EQ(facts_of(launch).answer("io_uring", "setup"), "yes");
 }
 
-TEST(Probe, UsesLessThan200MillisecondsOfCpuTime) {
-#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__) || defined(__clang__)
-    GTEST_SKIP() << "needs the g++ build without sanitizers";
-#endif
-    const Finish finish = finish_of(probe({"-directory", "/"}));
+/// The probe's run, with a line on standard error for each system call that `calls` matches.
+/// Errors: unsupported without strace or ptrace.
+Result<Finish> traced(const std::string& calls) {
+    const auto strace = process::find_program("strace");
+    if (!strace) return Error{Errc::unsupported, 0, "needs strace"};
+    Finish finish = finish_of(
+        {.program = *strace,
+         .argv =
+             {"strace", "-f", "-qq", "--status=successful,failed", "--signal=none",
+              "--trace=/" + calls, built("promtact-probe"), "-directory", "/"},
+         .environment = {"ASAN_OPTIONS=detect_leaks=0"}}); // the leak check needs ptrace itself
+    if (finish.exit != 0 && finish.err.find("PTRACE_") != std::string::npos)
+        return Error{Errc::unsupported, 0, "needs ptrace: " + finish.err};
+    return finish;
+}
 
-    EXPECT_EQ(finish.exit, 0);
-    EXPECT_LT(finish.cpu, std::chrono::milliseconds(200));
+// These calls are the costly ones. Reads of /sys are left out, since they follow the host's
+// devices.
+TEST(Probe, RunsNoOtherProgramAndCreatesFewKernelObjects) {
+    const auto finish = traced("execve|fork|clone|unshare|^bpf|io_uring_setup|sync");
+    if (!finish) GTEST_SKIP() << describe(finish.error());
+    ASSERT_EQ(finish->exit, 0) << finish->err;
+
+    EXPECT_EQ(finish->err.find("execve("), finish->err.rfind("execve("));
+    EXPECT_THAT(std::ranges::count(finish->err, '\n'), AllOf(Gt(10), Lt(1000)));
 }
 
 // Timers would add to the probe's run time on an idle host too.
@@ -156,22 +176,13 @@ TEST(Probe, WaitsForNoTimer) {
 #if defined(__SANITIZE_THREAD__)
     GTEST_SKIP() << "needs a build without ThreadSanitizer, whose own thread sleeps";
 #endif
-    const auto strace = process::find_program("strace");
-    if (!strace) GTEST_SKIP() << "needs strace";
-    const Finish finish = finish_of(
-        {.program = *strace,
-         .argv =
-             {"strace", "-f", "-qq", "--status=successful,failed",
-              "--trace=/sleep|poll$|select|epoll_p?wait|futex|io_uring_enter|timedwait",
-              built("promtact-probe"), "-directory", "/"},
-         .environment = {"ASAN_OPTIONS=detect_leaks=0"}}); // the leak check needs ptrace itself
-    if (finish.exit != 0 && finish.err.find("PTRACE_") != std::string::npos)
-        GTEST_SKIP() << "needs ptrace: " << finish.err;
-    ASSERT_EQ(finish.exit, 0) << finish.err;
+    const auto finish = traced("sleep|poll$|select|epoll_p?wait|futex|io_uring_enter|timedwait");
+    if (!finish) GTEST_SKIP() << describe(finish.error());
+    ASSERT_EQ(finish->exit, 0) << finish->err;
 
     const auto timer = ContainsRegex("sleep|Timeout|ETIME|timedwait.*EAGAIN|epoll.* = 0$");
     std::vector<std::string> expired;
-    std::istringstream calls(finish.err);
+    std::istringstream calls(finish->err);
     for (std::string call; std::getline(calls, call);) {
         // A new link is polled every millisecond until it is up.
         if (call.find("{tv_sec=0, tv_nsec=1000000}") != std::string::npos) continue;

@@ -109,7 +109,7 @@ Result<Finish> run(const Launch& launch) {
          .before_exec = [&launch] { return confine(launch); }},
         {.timeout = launch.limit, .output_max = SIZE_MAX});
     if (!ran) return ran.error();
-    return Finish{ran->exit_code, std::move(ran->out), std::move(ran->err), ran->cpu};
+    return Finish{ran->exit_code, std::move(ran->out), std::move(ran->err)};
 }
 
 std::string built(const std::string& name) {
