@@ -176,6 +176,16 @@ TEST(HostHealthRules, APauseDuringAWriteIsNotBlamedOnTheDisk) {
     EXPECT_THAT(verdict.overall().reason, HasSubstr("The host pauses"));
 }
 
+TEST(HostHealthWatch, CoversBothWatchesAfterAGapThatCouldHideAStall) {
+    using namespace std::chrono_literals;
+    EXPECT_EQ(watch_length({.duration = 15s}, 100s), 15s);
+    EXPECT_EQ(watch_length({.duration = 15s, .watched_until = 100s}, 100s + 999ms), 15s);
+    EXPECT_EQ(watch_length({.duration = 15s, .watched_until = 100s}, 101s), 30s);
+    EXPECT_EQ(watch_length({.duration = 30s, .watched_until = 100s}, 101s), 40s);
+    EXPECT_EQ(watch_length({.duration = 60s}, 100s), 40s);
+    EXPECT_EQ(watch_length({.duration = 0s, .watched_until = 100s}, 200s), 0s);
+}
+
 TEST(VolumeRoom, TheTightestQuotaCounts) {
     VolumeRoom room{.bytes = gibibyte};
     dqblk quota{};

@@ -74,6 +74,9 @@ struct Behaviour {
     std::uint64_t clock_step_ns = 0; // of the wall clock against the monotonic one
     std::optional<bool> synchronised{};
 };
+/// The length of a watch that begins at `now`. It continues that of the last timed gate, unless a
+/// long stall could have hidden between the two. It then covers the time of both.
+std::chrono::nanoseconds watch_length(const GateOptions& options, std::chrono::nanoseconds now);
 /// Calls `meanwhile` during the watch. In the negative control, stops this process for a while
 /// instead. Errors: those of fork() and of the disk.
 Result<Behaviour> watch_host(const GateContext& context, const std::function<void()>& meanwhile);

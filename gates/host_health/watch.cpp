@@ -27,6 +27,8 @@ using std::chrono::nanoseconds;
 
 // durable_write_file sees the pauses of a longer run.
 constexpr nanoseconds watch_max = std::chrono::seconds{40};
+// The negative control and the start of the tracer take about half of this.
+constexpr nanoseconds gap_max = std::chrono::seconds{1};
 constexpr nanoseconds spin_time = std::chrono::seconds{2};
 
 std::uint64_t read_clock(clockid_t clock) {
@@ -130,15 +132,22 @@ Result<std::uint64_t> longest_stall(BackgroundLog& log, const PauseWatch& watch)
 
 } // namespace
 
+nanoseconds watch_length(const GateOptions& options, nanoseconds now) {
+    if (is_trial(options)) return options.duration;
+    const bool gap = options.watched_until.count() > 0 && now - options.watched_until >= gap_max;
+    return std::min(options.duration * (gap ? 2 : 1), watch_max);
+}
+
 Result<Behaviour> watch_host(const GateContext& context, const std::function<void()>& meanwhile) {
     const bool stop = context.sabotaged();
-    const nanoseconds length = stop ? nanoseconds{} : context.options().duration;
     const bool rates = !stop && !is_trial(context.options());
     Behaviour seen{.clock_read_ns = clock_read_cost(), .synchronised = is_synchronised()};
     const std::int64_t lead = wall_clock_lead();
     const Counters before = read_counters();
     const std::uint64_t began = read_clock(CLOCK_MONOTONIC);
     const PauseWatch watch;
+    const nanoseconds length =
+        stop ? nanoseconds{} : watch_length(context.options(), MonotonicClock{}.now());
     std::optional<BackgroundLog> log;
     if (rates) start_log(context, log);
     context.step("watch for pauses");
@@ -147,7 +156,7 @@ Result<Behaviour> watch_host(const GateContext& context, const std::function<voi
     } else {
         meanwhile();
     }
-    std::this_thread::sleep_for(rates ? std::min(length, watch_max) - spin_time : length);
+    std::this_thread::sleep_for(rates ? length - spin_time : length);
     if (rates) {
         context.step("keep one CPU busy");
         spin(seen);

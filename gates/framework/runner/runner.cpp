@@ -176,6 +176,7 @@ class Run {
         run.budget =
             std::clamp<std::chrono::nanoseconds>(left(), std::chrono::milliseconds{1}, budget);
         run.on_step = [&](std::string_view what) {
+            if (entry.info->timed && !sabotaged) options_.watched_until = clock_.now();
             observer_.step(*entry.info, phase, what, done_, total_);
         };
         run.in_child = [&] {

@@ -52,6 +52,7 @@ class TimedRun {
             for (const WritePattern& pattern : patterns)
                 PROMTACT_TRY(take_turn(pattern, std::min(now() + pattern.turn_ns, duration_ns)));
         } while (now() < duration_ns);
+        context_.step("judge the timed writes"); // tells the runner when this watch ended
         return {};
     }
 

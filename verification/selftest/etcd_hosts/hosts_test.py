@@ -10,6 +10,7 @@ import shutil
 import signal
 import subprocess
 import sys
+import time
 import unittest
 from pathlib import Path
 
@@ -424,6 +425,24 @@ class Pauses(Modelled):
         self.build(outage=Outage("host", 0.4, 0.9))
         self.gate("host_health")
         self.expect("fail", "host_pause")
+
+    def test_a_freeze_between_two_gates_is_made_up_for(self):
+        self.build()
+        self.machine.set_stopped("host", False)
+        gates = self.machine.start_gates("run", "durable_write_file", "host_health",
+                                         "--duration", "4s")
+        out = self.machine.scratch / "out"
+        while gates.poll() is None and not any(out.rglob("durable_write_file.json")):
+            time.sleep(0.02)
+        self.machine.set_stopped("host", True)
+        time.sleep(1.5)
+        self.machine.set_stopped("host", False)
+        gates.communicate()
+        [file] = out.glob("*/*/host_health.json")
+        seen = {one["name"]: one for one in json.loads(file.read_text())["measurements"]}
+        # On a busy machine the freeze can come so late that the watch has begun.
+        self.assertTrue(seen["watched_time"]["value"] >= 8e9
+                        or seen["wake_up_lateness"]["max"] >= 1e9, seen)
 
     def test_a_stalled_disk(self):
         self.build(outage=Outage("disk", 1, 1.5))

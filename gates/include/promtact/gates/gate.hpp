@@ -115,6 +115,8 @@ struct GateOptions {
     CarrierLosses carrier_losses{}; // when the run began
     std::string disk_user{};        // set by the runner: why bulk I/O could do harm; else empty
     bool disk_rests = false;        // despite a disk_user, a load that rises gradually is allowed
+    /// Set by the runner: MonotonicClock at the last step of an earlier timed gate, or zero.
+    std::chrono::nanoseconds watched_until{};
 };
 
 /// Given to a body by the runner.
