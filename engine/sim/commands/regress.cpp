@@ -37,7 +37,7 @@ constexpr std::uint64_t extra_steps_max = 1'000'000;
 struct RegressFlags {
     std::vector<std::string> paths{};
     std::string protocol{};
-    std::uint64_t case_seconds = 60;
+    std::uint64_t run_seconds = 60;
     bool json = false;
 };
 
@@ -47,6 +47,9 @@ struct Regression {
     bool unusable = false;                      // the file, as opposed to the protocol, is at fault
     std::optional<std::uint64_t> evaluations{}; // of the property that the case violated
 };
+
+/// Called before each further run of a case, which then gets the whole time limit.
+using NextRun = std::function<void()>;
 
 Regression unusable_case(const Error& error) {
     return {engine::Verdict::error, error.sys_errno == 0 ? error.context : describe(error), true};
@@ -178,8 +181,10 @@ void repeat_faults(Scenario& scenario, std::uint64_t gap) {
 
 /// The first failure of runs that repeat the scenario's faults. One round shows a bug only by
 /// chance. Short gaps give many rounds, and long ones let a slow protocol recover between them.
-std::optional<Regression> fail_under_faults(const Protocol& protocol, Scenario scenario) {
+std::optional<Regression>
+fail_under_faults(const Protocol& protocol, Scenario scenario, const NextRun& next_run) {
     for (const std::uint64_t gap : {25U, 50U, 100U, 200U}) {
+        next_run();
         ++scenario.seed;
         Case run{.scenario = scenario, .faults_due = 0};
         repeat_faults(run.scenario, gap);
@@ -197,7 +202,8 @@ std::optional<Regression> fail_under_faults(const Protocol& protocol, Scenario s
 /// answers, and for one whose bug only comes later. A longer run without faults shows the former,
 /// and longer runs with faults the latter.
 /// Requires: the scenario has a workload
-Regression check_answers(const Protocol& protocol, const Recording& saved) {
+Regression
+check_answers(const Protocol& protocol, const Recording& saved, const NextRun& next_run) {
     Scenario longer = saved.run.scenario;
     longer.steps = std::min(longer.steps, extra_steps_max) * 2 + 1000;
     longer.workload->end = end_of_run;
@@ -216,7 +222,7 @@ Regression check_answers(const Protocol& protocol, const Recording& saved) {
             now.verdict, where + ": " + headline(now.verdict, now.property, now.text)};
     }
     if (own != nullptr && own->evaluations > 0) {
-        if (const auto failure = fail_under_faults(protocol, longer)) return *failure;
+        if (const auto failure = fail_under_faults(protocol, longer, next_run)) return *failure;
         return {
             .text = "the case now ends before its clients are answered; their history is correct " +
                     where + ", and with its faults repeated",
@@ -250,7 +256,8 @@ Regression await_check(const Protocol& protocol, Recording saved) {
         .evaluations = 0};
 }
 
-Result<Regression> rerun(const Tool& tool, const RegressFlags& flags, const std::string& path) {
+Result<Regression> rerun(
+    const Tool& tool, const RegressFlags& flags, const std::string& path, const NextRun& next_run) {
     if (const auto text = read_text_file(path, Bytes{16U << 20}); text && is_search(*text)) {
         PROMTACT_TRY_ASSIGN(const SearchReport search, read_search(*text, path));
         return rerun_search(tool, flags, search);
@@ -261,6 +268,7 @@ Result<Regression> rerun(const Tool& tool, const RegressFlags& flags, const std:
         return Error{Errc::invalid_argument, 0, problems};
     if (!saved.outcome.property.empty()) saved.run.scenario.expect.trace.reset();
     const RunReport report = run_saved(*protocol, saved);
+    next_run();
     const Regression one = regression_of(saved.outcome, report);
     const PropertyCount* own = find_property(report.properties, saved.outcome.property);
     if (one.verdict == engine::Verdict::pass && own == nullptr &&
@@ -270,23 +278,27 @@ Result<Regression> rerun(const Tool& tool, const RegressFlags& flags, const std:
         own != nullptr && own->kind == PropertyKind::history && own->evaluations == 0;
     if (one.verdict != engine::Verdict::pass || !unanswered || !saved.run.scenario.workload)
         return one;
-    return check_answers(*protocol, saved);
+    return check_answers(*protocol, saved, next_run);
 }
 
 /// In a child process, because the saved failure may be a crash or an endless loop.
 Result<Regression>
 rerun_apart(const Tool& tool, const RegressFlags& flags, const std::string& path) {
     const auto work = [&](const Tell& tell) {
-        const Result<Regression> result = rerun(tool, flags, path);
+        const Result<Regression> result = rerun(tool, flags, path, [&] { tell(""); });
         const Regression one = result ? *result : unusable_case(result.error());
         tell(
             std::string{static_cast<char>(one.verdict), static_cast<char>(one.unusable)} +
             (one.evaluations ? std::to_string(*one.evaluations) : "") + " " + one.text);
     };
     ActiveTime active(::getpid(), ActiveTime::Root::excluded);
-    const std::chrono::seconds limit(flags.case_seconds);
-    const auto late = [&] { return flags.case_seconds > 0 && active.elapsed() >= limit; };
-    PROMTACT_TRY_ASSIGN(const Apart child, apart(work, late));
+    const std::chrono::seconds limit(flags.run_seconds);
+    std::chrono::nanoseconds deadline = limit;
+    const auto late = [&] { return flags.run_seconds > 0 && active.elapsed() >= deadline; };
+    const auto extend = [&] {
+        if (!late()) deadline = active.elapsed() + limit;
+    };
+    PROMTACT_TRY_ASSIGN(const Apart child, apart(work, late, extend));
     if (const std::string& told = child.told; !told.empty()) {
         const std::size_t space = told.find(' ', 2);
         Regression one{static_cast<engine::Verdict>(told[0]), told.substr(space + 1), told[1] != 0};
@@ -295,7 +307,10 @@ rerun_apart(const Tool& tool, const RegressFlags& flags, const std::string& path
     }
     if (late()) {
         return Regression{
-            engine::Verdict::stuck, fmt::format("no result within {} s", flags.case_seconds)};
+            engine::Verdict::stuck,
+            fmt::format(
+                "no result within {} s; if the protocol is only slow, raise --timeout",
+                flags.run_seconds)};
     }
     return Regression{engine::Verdict::error, "the protocol crashed or exited: " + child.ended};
 }
@@ -360,8 +375,8 @@ int run_regress(const Tool& tool, std::span<const std::string> arguments) {
         "path", flags.paths, 1, 65'536, "a saved case, or a folder to search for *.json");
     set.text("protocol=NAME", flags.protocol, "protocol to run instead of the one each case names");
     set.duration(
-        "timeout", flags.case_seconds, std::chrono::seconds{1}, 0, 86'400,
-        "time limit per case; 0: none");
+        "timeout", flags.run_seconds, std::chrono::seconds{1}, 0, 86'400,
+        "time limit for each run of a case; 0: none");
     set.flag("json", flags.json, "print JSON");
     set.footer(footer(tool, {"regress found", "regress found -- python3 node.py"}, verdict_exits));
     ProgramArguments nodes(arguments);

@@ -346,28 +346,41 @@ TEST_F(Regress, ANodeThatNeverAnswersIsNoFix) {
     EXPECT_THAT(run.output, HasSubstr("verdict   vacuous"));
 }
 
-TEST_F(Regress, ANodeThatAnswersAfterTheEndOfTheCaseIsAFix) {
+/// A register that answers after 20 steps, and forgets each write unless it `keeps` them.
+Protocol late_cell(
+    bool keeps, void (*start)(Puppet&) = [](Puppet&) {}) {
     const auto waiting = std::make_shared<std::map<std::uint64_t, Request>>();
-    const auto slow = [waiting](bool keeps) {
-        const auto request = [waiting](Puppet& node, const Request& one) {
-            (*waiting)[one.id] = one;
-            node.set_timer(one.id, 20);
-        };
-        const auto timer = [waiting, keeps](Puppet& node, std::uint64_t id) {
-            const Request& one = waiting->at(id);
-            const auto value = from_bytes<std::uint64_t>(node.files().read("f"));
-            if (one.command == Command::read) return node.reply(one, value);
-            const bool cas = one.command == Command::compare_and_set;
-            if (cas && value != one.expected) return node.reply_cas(one, false);
-            if (keeps) node.files().save("f", to_bytes(one.value));
-            cas ? node.reply_cas(one, true) : node.reply(one);
-        };
-        return puppet({.timer = timer, .request = request});
+    const auto request = [waiting](Puppet& node, const Request& one) {
+        (*waiting)[one.id] = one;
+        node.set_timer(one.id, 20);
     };
-    EXPECT_TRUE(regressions_pass(slow(true), found_));
+    const auto timer = [waiting, keeps](Puppet& node, std::uint64_t id) {
+        const Request& one = waiting->at(id);
+        const auto value = from_bytes<std::uint64_t>(node.files().read("f"));
+        if (one.command == Command::read) return node.reply(one, value);
+        const bool cas = one.command == Command::compare_and_set;
+        if (cas && value != one.expected) return node.reply_cas(one, false);
+        if (keeps) node.files().save("f", to_bytes(one.value));
+        cas ? node.reply_cas(one, true) : node.reply(one);
+    };
+    return puppet({.start = start, .timer = timer, .request = request});
+}
+
+TEST_F(Regress, ANodeThatAnswersAfterTheEndOfTheCaseIsAFix) {
+    EXPECT_TRUE(regressions_pass(late_cell(true), found_));
     EXPECT_THAT(
-        run_captured(run_regress, slow(false), {found_}).output,
+        run_captured(run_regress, late_cell(false), {found_}).output,
         HasSubstr("steps without faults: "));
+}
+
+// The 6 runs sleep for 1 s each. The limit leaves out the wait for a CPU, so load is harmless.
+TEST_F(Regress, EachRunOfACaseHasTheWholeTimeLimit) {
+    const Protocol sleepy = late_cell(true, [](Puppet& node) {
+        if (node.now() <= 1) ::usleep(500'000);
+    });
+    const Captured run = run_captured(run_regress, sleepy, {found_, "--timeout", "4s"});
+    EXPECT_EQ(run.exit, 0) << run.output;
+    EXPECT_THAT(run.output, HasSubstr("with its faults repeated"));
 }
 
 TEST_F(Regress, ReportsCrashesExitsAndHangs) {

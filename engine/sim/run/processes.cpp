@@ -77,8 +77,9 @@ bool end_with(int parent) {
     return ::getppid() == parent;
 }
 
-Result<Apart>
-apart(const std::function<void(const Tell& tell)>& work, const std::function<bool()>& interrupted) {
+Result<Apart> apart(
+    const std::function<void(const Tell& tell)>& work, const std::function<bool()>& interrupted,
+    const std::function<void()>& heard) {
     std::array<int, 2> ends{};
     if (::pipe2(ends.data(), O_CLOEXEC) != 0) return Error::from_errno(errno, "pipe2");
     const UniqueFd read_end(ends[0]);
@@ -109,7 +110,9 @@ apart(const std::function<void(const Tell& tell)>& work, const std::function<boo
         if (polled.revents == 0) continue;
         const ssize_t got = ::read(read_end.get(), buffer.data(), buffer.size());
         if (got == 0 || (got < 0 && errno != EINTR)) break;
-        if (got > 0) texts.add({buffer.data(), static_cast<std::size_t>(got)});
+        if (got < 0) continue;
+        texts.add({buffer.data(), static_cast<std::size_t>(got)});
+        heard();
     }
     const int status = wait_for_exit(pid);
     const bool done = WIFEXITED(status) && WEXITSTATUS(status) == work_done;

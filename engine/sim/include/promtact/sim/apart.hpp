@@ -22,8 +22,10 @@ struct Apart {
 using Tell = std::function<void(std::string_view text)>;
 
 /// Carries out the work in another process. When interrupted() it is asked for an end by SIGTERM,
-/// and made to after a few seconds. Errors: what pipe(2) and fork(2) answer
-Result<Apart>
-apart(const std::function<void(const Tell& tell)>& work, const std::function<bool()>& interrupted);
+/// and made to after a few seconds. heard() is called whenever the work tells something.
+/// Errors: what pipe(2) and fork(2) answer
+Result<Apart> apart(
+    const std::function<void(const Tell& tell)>& work, const std::function<bool()>& interrupted,
+    const std::function<void()>& heard = [] {});
 
 } // namespace promtact::sim
