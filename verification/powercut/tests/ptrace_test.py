@@ -334,9 +334,11 @@ assert all(name.endswith('.new') for name in os.listdir('{self.host}')); os.syst
     def test_sockets_in_private_files_and_datagrams_that_nobody_reads(self):
         output = self.expect(0, *ONCE, "--", *PYTHON, "-c", f"""import os
 from socket import *
-server = create_server('/tmp/s', family=AF_UNIX); socket(AF_UNIX).connect('/tmp/s')
+from tempfile import mktemp
+s, d = mktemp(dir='/tmp'), mktemp(dir='/tmp')
+server = create_server(s, family=AF_UNIX); socket(AF_UNIX).connect(s)
 reader, sender = socket(AF_UNIX, SOCK_DGRAM), socket(AF_UNIX, SOCK_DGRAM)
-reader.bind('/tmp/d'); sender.sendmsg([b'x'], [], 0, '/tmp/d'); assert reader.recv(1) == b'x'
+reader.bind(d); sender.sendmsg([b'x'], [], 0, d); assert reader.recv(1) == b'x'
 for family, address in (AF_INET, ('127.0.0.1', 7003)), (AF_INET6, ('::ffff:127.0.0.1', 7003)):
     udp = socket(family, SOCK_DGRAM)
     assert udp.sendto(b'xy', address) == udp.sendmsg([b'xy'], [], 0, address) == 2
