@@ -57,7 +57,7 @@ const GateInfo host_health_info{
     .tier = Tier::kernel,
     .title = "The host runs a server on time and has room for it",
     .qualifies = host_health::qualified,
-    .budget = std::chrono::seconds{40},
+    .budget = std::chrono::seconds{20},
     .establishes =
         "during the watch this process was never paused for a quarter of the election timeout and "
         "got a CPU when it "

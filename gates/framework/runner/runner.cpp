@@ -171,7 +171,9 @@ class Run {
         run.options = &options_;
         run.sabotaged = sabotaged;
         std::chrono::nanoseconds budget = budget_of(*entry.info, options_.sample);
-        if (entry.info->timed && !sabotaged) budget += options_.duration;
+        // A timed gate may make up for the one before it, if a stall could hide between them.
+        if (entry.info->timed && !sabotaged)
+            budget += options_.duration * (options_.watched_until.count() > 0 ? 2 : 1);
         // At least a moment, so that a campaign that ran out says so through its body.
         run.budget =
             std::clamp<std::chrono::nanoseconds>(left(), std::chrono::milliseconds{1}, budget);
