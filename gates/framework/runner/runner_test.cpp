@@ -216,6 +216,26 @@ TEST(GateRunner, NamesTheDiskInTheResultOfAStorageGate) {
         disk_fingerprint(outcome->facts.storage));
 }
 
+TEST(GateRunner, TellsATimedGateWhenTheLastOneStoppedWatching) {
+    const GateBody body = [](const GateContext& context) -> Result<GateReport> {
+        context.step("watch");
+        if (context.sabotaged()) return control_fails(context);
+        const bool follows = context.options().watched_until.count() > 0;
+        return GateReport{.verdict = Verdict::pass, .summary = follows ? "follows" : "first"};
+    };
+    const GateInfo untimed = fake_info("untimed");
+    GateInfo disk = fake_info("disk");
+    GateInfo host = fake_info("host");
+    disk.timed = host.timed = true;
+    const std::vector<GateEntry> catalog{{&untimed, body}, {&disk, body}, {&host, body}};
+    const Scratch scratch;
+    Recorder recorder;
+    const auto outcome = run_gates(config_for(catalog, scratch.path(), {}), recorder);
+    ASSERT_TRUE(outcome) << describe(outcome.error());
+    EXPECT_EQ(outcome->records.at(1).summary, "first");
+    EXPECT_EQ(outcome->records.at(2).summary, "follows");
+}
+
 TEST(GateRunner, KeepsReasonAndRemedyOfAFailure) {
     const GateRecord record = record_of_gate("failing");
     EXPECT_EQ(record.verdict, Verdict::fail);
