@@ -2,9 +2,15 @@
 # Copyright the Promtact authors
 #
 # Promtact: options, then one add_subdirectory per unit in layer order (cmake/layers.txt).
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(promtact VERSION 0.10.0 LANGUAGES C CXX
         DESCRIPTION "Finds lost writes and consistency bugs in replicated systems")
+
+# The arm64 preset takes the distribution's cross compiler, which may be older.
+if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 16 AND NOT CMAKE_CROSSCOMPILING)
+  message(FATAL_ERROR "Promtact needs GCC 16 or later, but ${CMAKE_CXX_COMPILER} is ${CMAKE_CXX_COMPILER_VERSION}. "
+                      "After installing it, remove ${CMAKE_BINARY_DIR}, which remembers the old compiler.")
+endif()
 
 option(PROMTACT_KERNEL "Build the units that touch the kernel (uring, ebpf, netns, gates)" ${PROJECT_IS_TOP_LEVEL})
 option(PROMTACT_URING "Build uring without PROMTACT_KERNEL, so that the service uses io_uring" OFF)

@@ -27,7 +27,6 @@ endif()
 if(PROMTACT_TESTS OR PROMTACT_FUZZ)
   add_library(allocation_peak OBJECT testing/allocation_peak.cpp)
   promtact_settings(allocation_peak)
-  target_compile_features(allocation_peak PUBLIC cxx_std_20)
   target_include_directories(allocation_peak PUBLIC "${CMAKE_CURRENT_SOURCE_DIR}/testing")
 endif()
 promtact_script_test(Base.PureHeadersNeedNothingLinked

@@ -75,7 +75,6 @@ function(promtact_add_precompiled_headers name)
   file(CONFIGURE OUTPUT precompiled.cpp CONTENT "")
   add_library(${name} OBJECT EXCLUDE_FROM_ALL "${PROJECT_BINARY_DIR}/precompiled.cpp")
   promtact_settings(${name})
-  target_compile_features(${name} PRIVATE cxx_std_20)
   promtact_use(PRIVATE ${name} fmt::fmt)
   target_precompile_headers(${name} PRIVATE <algorithm> <array> <atomic> <charconv> <chrono> <deque> <filesystem>
                             <functional> <map> <memory> <mutex> <optional> <set> <span> <sstream> <string> <thread>

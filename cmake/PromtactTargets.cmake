@@ -4,9 +4,6 @@
 # The few functions every unit's CMakeLists.txt is written in. A unit states what it is made of and what it may
 # see; include directories, warnings, aliases, install rules and test registration follow from that.
 include_guard()
-if(POLICY CMP0174) # CMake 3.31 otherwise warns about every keyword with an empty value
-  cmake_policy(SET CMP0174 NEW)
-endif()
 include(GNUInstallDirs)
 include(PromtactDependencies)
 
@@ -14,17 +11,14 @@ set(PROMTACT_WARNINGS
     -Wall -Wextra -Wpedantic -Wconversion -Wshadow
     $<$<COMPILE_LANGUAGE:CXX>:-Wold-style-cast> $<$<COMPILE_LANGUAGE:CXX>:-Wnon-virtual-dtor>
     $<$<COMPILE_LANGUAGE:CXX>:-Woverloaded-virtual>
-    # g++ 12 reports every std::variant of strings as maybe uninitialised once it inlines; clang and ASan watch instead.
+    # g++ reports every std::variant of strings as maybe uninitialised once it inlines; clang and ASan watch instead.
     $<$<COMPILE_LANG_AND_ID:CXX,GNU>:-Wno-maybe-uninitialized>
     $<$<BOOL:${PROMTACT_WERROR}>:-Werror>)
-if(NOT PROJECT_IS_TOP_LEVEL) # g++ 12 warns of its own std::string at -O2; our presets say so themselves
-  list(APPEND PROMTACT_WARNINGS $<$<COMPILE_LANG_AND_ID:CXX,GNU>:-Wno-restrict>)
-endif()
 
 # Compile settings of our own targets. Nothing here is exported to a consumer.
 function(promtact_settings target)
-  set_target_properties(${target} PROPERTIES CXX_EXTENSIONS OFF CXX_VISIBILITY_PRESET hidden
-                                  POSITION_INDEPENDENT_CODE ON)
+  set_target_properties(${target} PROPERTIES C_STANDARD 23 CXX_STANDARD 23 CXX_EXTENSIONS OFF CXX_SCAN_FOR_MODULES OFF
+                                             CXX_VISIBILITY_PRESET hidden POSITION_INDEPENDENT_CODE ON)
   target_compile_options(${target} PRIVATE ${PROMTACT_WARNINGS} -fno-omit-frame-pointer
                          "-ffile-prefix-map=${PROJECT_SOURCE_DIR}=.")
   # g++ can split off a cold part of 0 bytes. lld then takes its unwind entry for that of the next function, and an
@@ -82,7 +76,7 @@ function(promtact_library name)
     endif()
     promtact_use(PRIVATE ${target} ${arg_PRIVATE})
   endif()
-  target_compile_features(${target} ${scope} cxx_std_20)
+  target_compile_features(${target} ${scope} cxx_std_23)
   target_include_directories(${target} ${scope} "$<BUILD_INTERFACE:${headers}>"
                              "$<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>")
   promtact_use(${scope} ${target} ${arg_DEPENDS})
@@ -98,8 +92,25 @@ function(promtact_executable name)
   cmake_parse_arguments(PARSE_ARGV 1 arg "" "" "SOURCES;DEPENDS")
   add_executable(${name} ${arg_SOURCES})
   promtact_settings(${name})
-  target_compile_features(${name} PRIVATE cxx_std_20)
   promtact_use(PRIVATE ${name} ${arg_DEPENDS})
+endfunction()
+
+# promtact_install_program(<target> <folder>): the program contains its libstdc++, because the hosts that run it may
+# have an older one than the compiler's. That copy is hidden from the shared libraries, which keep using the host's.
+function(promtact_install_program target folder)
+  if(NOT PROMTACT_SANITIZE)
+    target_link_options(${target} PRIVATE -static-libstdc++ LINKER:--exclude-libs,libstdc++.a)
+  endif()
+  install(TARGETS ${target} RUNTIME DESTINATION "${folder}")
+endfunction()
+
+# promtact_link_static_threads(<target>): every fully static program needs this. A libstdc++ that was built for glibc
+# before 2.34 refers to these functions only weakly, which takes none from libc.a, and std::thread then throws.
+function(promtact_link_static_threads target)
+  set(names cond_broadcast cond_destroy cond_signal cond_wait create detach getspecific join key_create key_delete
+            mutex_lock mutex_unlock once rwlock_rdlock rwlock_unlock rwlock_wrlock setspecific)
+  list(TRANSFORM names PREPEND LINKER:--undefined=pthread_)
+  target_link_options(${target} PRIVATE ${names} LINKER:--undefined=__pthread_key_create,--undefined=sched_yield)
 endfunction()
 
 # promtact_part(<name> OF <target> SOURCES ... DEPENDS ...): objects that go into <target>, and that a smaller program
@@ -108,7 +119,6 @@ function(promtact_part name)
   cmake_parse_arguments(PARSE_ARGV 1 arg "" "OF" "SOURCES;DEPENDS")
   add_library(${name} OBJECT ${arg_SOURCES})
   promtact_settings(${name})
-  target_compile_features(${name} PUBLIC cxx_std_20)
   promtact_use(PUBLIC ${name} ${arg_DEPENDS})
   target_sources(${arg_OF} PRIVATE $<TARGET_OBJECTS:${name}>)
   add_dependencies(${arg_OF} ${name})

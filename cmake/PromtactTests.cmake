@@ -20,7 +20,6 @@ function(promtact_test_support)
   add_library(promtact_test_main STATIC "${PROJECT_SOURCE_DIR}/base/testing/test_main.cpp"
               "${PROJECT_SOURCE_DIR}/base/testing/test_paths.cpp")
   promtact_test_settings(promtact_test_main)
-  target_compile_features(promtact_test_main PUBLIC cxx_std_20)
   promtact_use(PUBLIC promtact_test_main GTest::gmock GTest::gtest Threads::Threads)
   target_include_directories(promtact_test_main PUBLIC "${PROJECT_SOURCE_DIR}/base/testing")
   set_source_files_properties("${PROJECT_SOURCE_DIR}/base/testing/test_paths.cpp" PROPERTIES COMPILE_DEFINITIONS

@@ -36,7 +36,7 @@ function(promtact_umbrella target)
     install(DIRECTORY "${manuals}/completions" DESTINATION "${CMAKE_INSTALL_DATADIR}/bash-completion")
     install(CODE "file(REMOVE_RECURSE \"${manuals}\")") # under sudo they would belong to root
   endif()
-  install(TARGETS ${target} RUNTIME DESTINATION "${CMAKE_INSTALL_BINDIR}")
+  promtact_install_program(${target} "${CMAKE_INSTALL_BINDIR}")
   foreach(link IN LISTS arg_LINKS)
     # DESTDIR and the prefix are known only when installing.
     install(CODE "set(link \"\$ENV{DESTDIR}\${CMAKE_INSTALL_PREFIX}/${CMAKE_INSTALL_BINDIR}/${link}\")

@@ -2,7 +2,7 @@
 # Copyright the Promtact authors
 #
 # Read by ctest, not by CMake: registers the cases of one promtact_test() call.
-cmake_policy(VERSION 3.25)
+cmake_policy(VERSION 4.4)
 include("${CMAKE_CURRENT_LIST_DIR}/kernel_lock.cmake")
 include("${CMAKE_CURRENT_LIST_DIR}/test_levels.cmake")
 

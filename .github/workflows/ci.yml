@@ -30,7 +30,7 @@ jobs:
       - name: Install git and make
         run: |
           apt-get update
-          apt-get install -y --no-install-recommends ca-certificates git make zstd
+          apt-get install -y --no-install-recommends bzip2 ca-certificates git make zstd
           git config --system --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/checkout@v4
         with:
@@ -47,6 +47,11 @@ jobs:
           restore-keys: ccache-
       - name: Upgrade the image's libraries, which the portable file links
         run: apt-get upgrade -y
+      - uses: mamba-org/setup-micromamba@v2
+      - name: Install GCC, CMake and Node.js
+        run: |
+          .ci/toolchain /opt/toolchain
+          echo /opt/toolchain/bin >>"$GITHUB_PATH"
       - run: .ci/run
       - name: Build the release, with the sources that the LGPL requires
         if: github.ref_type == 'tag'

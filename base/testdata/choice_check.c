@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Copyright the Promtact authors */
-/* The frozen vectors against choice.h, as plain C11 and as C++20: choice_check <vectors>. */
+/* The frozen vectors against choice.h, as plain C11 and as C++23: choice_check <vectors>. */
 #include <stdio.h>
 
 #include <promtact/base/choice.h>

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright the Promtact authors
 #
-# choice.h is one file for three worlds: C11, C++20 and BPF. Each compiler here builds it without a
+# choice.h is one file for three worlds: C11, C++23 and BPF. Each compiler here builds it without a
 # warning and gives the frozen values; the BPF object needs no outside symbol (a 128-bit multiply
 # would become a library call).
 set -eu
@@ -25,8 +25,8 @@ check() { # compiler, standard, further flags
 }
 check gcc c11 ""
 check "$clang" c11 ""
-check g++ c++20 "-x c++ -Wold-style-cast"
-check "$(command -v clang++ || echo clang++-14)" c++20 "-x c++ -Wold-style-cast"
+check g++ c++23 "-x c++ -Wold-style-cast"
+check clang++-22 c++23 "-x c++ -Wold-style-cast"
 # The control: one wrong digit in the vectors is noticed.
 if [ "$ran" -gt 0 ]; then
   sed 's/-> 0x1957a7604e215178/-> 0x1957a7604e215179/' "$vectors" > "$work/bad"

@@ -7,10 +7,10 @@
 set -eu
 source=base/testdata/drop_result.cpp
 ran=0
-for compiler in g++ "$(command -v clang++ || echo clang++-14)"; do
+for compiler in g++ clang++-22; do
   command -v "$compiler" > /dev/null || continue
   ran=$((ran + 1))
-  flags="-std=c++20 -Wall -Wextra -Werror -fsyntax-only -I base/include"
+  flags="-std=c++23 -Wall -Wextra -Werror -fsyntax-only -I base/include"
   # shellcheck disable=SC2086 # flags are words
   "$compiler" $flags -DKEEP "$source"
   for drop in DROP_VOID DROP_VALUE; do

@@ -33,11 +33,11 @@ compile() {
     echo 'using namespace promtact;'
     for missing in "$@"; do protocol "$missing"; done
   } >"$work/all.cpp"
-  "$compiler" -std=c++20 -fsyntax-only -Iengine/include -Ibase/include "$work/all.cpp" 2>"$work/log"
+  "$compiler" -std=c++23 -fsyntax-only -Iengine/include -Ibase/include "$work/all.cpp" 2>"$work/log"
 }
 
 ran=0
-for compiler in g++ "$(command -v clang++ || echo clang++-14)"; do
+for compiler in g++ clang++-22; do
   command -v "$compiler" >/dev/null || continue
   ran=$((ran + 1))
   compile "$compiler" nothing || { cat "$work/log"; exit 1; }

@@ -3,7 +3,7 @@
 #
 # A project that builds Promtact as part of itself. Tests, gates, tools and everything that touches the kernel are off
 # by default; a library whose dependencies this machine lacks is left out, base_pure needs only xxhash.h.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(promtact_embedder LANGUAGES CXX)
 
 include(FetchContent)

@@ -2,7 +2,7 @@
 # Copyright the Promtact authors
 #
 # A project that uses an installed Promtact: cmake -B build -DCMAKE_PREFIX_PATH=<prefix> && cmake --build build
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(promtact_consumer LANGUAGES CXX)
 
 find_package(promtact 0.1 REQUIRED COMPONENTS base_pure base engine)

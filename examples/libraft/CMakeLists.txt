@@ -2,7 +2,7 @@
 # Copyright the Promtact authors
 #
 # A project of its own, for an installed Promtact. The main build compiles the same files.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(libraft_sim CXX)
 find_package(promtact REQUIRED COMPONENTS sim_main)
 find_package(PkgConfig REQUIRED)

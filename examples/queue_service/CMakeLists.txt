@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright the Promtact authors
 if(NOT COMMAND promtact_executable) # a project of its own, for an installed Promtact
-  cmake_minimum_required(VERSION 3.25)
+  cmake_minimum_required(VERSION 4.4)
   project(example_queue CXX)
   find_package(promtact REQUIRED COMPONENTS sim_main)
   add_executable(example_queue main.cpp)

@@ -10,9 +10,8 @@ set(archives archive:libarchive-dev bpf:libbpf-dev bz2:libbz2-dev crypto:libssl-
 if(TARGET PkgConfig::DW)
   list(APPEND archives dw:libdw-dev)
 endif()
-# The packages of the other code in the file: the compiler's default libraries, and headers.
-string(REGEX MATCH "^[0-9]+" gcc "${CMAKE_CXX_COMPILER_VERSION}")
-set(packages libc6-dev libstdc++-${gcc}-dev libasio-dev libcli11-dev libfmt-dev libxxhash-dev nlohmann-json3-dev)
+# The packages of the other code in the file: the C library, and headers. libstdc++ comes with the compiler.
+set(packages libc6-dev libasio-dev libcli11-dev libfmt-dev libxxhash-dev nlohmann-json3-dev)
 
 set(lacking)
 set(static_libraries)
@@ -103,8 +102,10 @@ target_include_directories(promtact_portable PRIVATE $<TARGET_PROPERTY:promtact_
 target_link_options(promtact_portable PRIVATE -static-pie -s LINKER:--gc-sections,-z,now
                     LINKER:--wrap=dlopen,--wrap=dlsym,--wrap=dlerror
                     "LINKER:--dependency-file=${CMAKE_CURRENT_BINARY_DIR}/inputs.d")
+promtact_link_static_threads(promtact_portable)
 # The cross compiler prefers its own C and C++ libraries, which get no security updates.
 if(CMAKE_SYSROOT)
+  string(REGEX MATCH "^[0-9]+" gcc "${CMAKE_CXX_COMPILER_VERSION}")
   foreach(folder IN ITEMS ${CMAKE_LIBRARY_ARCHITECTURE} gcc/${CMAKE_LIBRARY_ARCHITECTURE}/${gcc})
     target_link_options(promtact_portable PRIVATE "-B${CMAKE_SYSROOT}/usr/lib/${folder}/"
                         "-L${CMAKE_SYSROOT}/usr/lib/${folder}")

@@ -119,7 +119,7 @@ class CopyAdvice(InTemporaryDirectory):
             };
             auto type = promtact::service::machine_type<M>("jobs");"""
         include = pathlib.Path(__file__).resolve().parents[2] / "raft/service/include"
-        check = (os.environ["CXX"], "-std=c++20", "-fsyntax-only", "-I", include, "m.cpp")
+        check = (os.environ["CXX"], "-std=c++23", "-fsyntax-only", "-I", include, "m.cpp")
         advice = "M() = default; M(const M&) = delete;"
         (self.work / "m.cpp").write_text(source % "")
         self.assertIn(f"copy constructor, as in {advice}", self.call(*check, code=1))

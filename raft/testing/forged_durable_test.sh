@@ -7,10 +7,10 @@
 set -eu
 source=raft/testdata/forged_durable.cpp
 ran=0
-for compiler in g++ "$(command -v clang++ || echo clang++-14)"; do
+for compiler in g++ clang++-22; do
   command -v "$compiler" > /dev/null || continue
   ran=$((ran + 1))
-  flags="-std=c++20 -fsyntax-only -I base/include -I raft/include"
+  flags="-std=c++23 -fsyntax-only -I base/include -I raft/include"
   # shellcheck disable=SC2086 # flags are words
   "$compiler" $flags -DHONEST "$source"
   for way in CONSTRUCT BRACES NOTHING OUTSIDE REDEFINE; do

@@ -15,7 +15,7 @@ PROJECT = {
     "b/include/promtact/b/unlisted.hpp": "void unlisted();\n",
     "cmake/installed_headers.txt":
         "# comment\na/include/promtact/a/main.hpp\na/include/promtact/a/part.hpp\n",
-    "CMakeLists.txt": f"""cmake_minimum_required(VERSION 3.25)
+    "CMakeLists.txt": f"""cmake_minimum_required(VERSION 4.4)
 project(small NONE)
 set(CMAKE_INSTALL_INCLUDEDIR include)
 include("{ROOT}/cmake/PromtactHeaders.cmake")

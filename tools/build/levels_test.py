@@ -45,7 +45,7 @@ class Levels(unittest.TestCase):
                       "as_user.sh", "jobs.sh", "run_build.sh", "run_tests.sh", "sudo_shell.sh",
                       "test_output.py", "maintainers.mk")))
         self.write(".ci/packages.txt", "")
-        self.write("CMakeLists.txt", "cmake_minimum_required(VERSION 3.25)\n" + body)
+        self.write("CMakeLists.txt", "cmake_minimum_required(VERSION 4.4)\n" + body)
 
     def test_every_test_of_this_build_has_one_level(self):
         # From a folder of its own, because ctest would replace the log of the run in progress.

@@ -32,7 +32,7 @@ class Checkout(unittest.TestCase):
         (self.top / name).write_text(text)
 
     def project(self, body):
-        self.write("CMakeLists.txt", "cmake_minimum_required(VERSION 3.25)\nproject(small NONE)\n"
+        self.write("CMakeLists.txt", "cmake_minimum_required(VERSION 4.4)\nproject(small NONE)\n"
                    f"enable_testing()\n{body}\n")
 
     def shell(self, command, code=0, env=PLAIN, **options):

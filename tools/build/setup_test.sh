@@ -35,6 +35,16 @@ while read -r row; do
 done < <(awk '$3 == "dist"' .ci/packages.txt)
 rm "$tools/list"
 
+# The compiler on the PATH counts, whatever package is installed.
+prints() { rm -f "$tools/$1" && printf '#!/bin/sh\nprintf "%s"\n' "$2" | install /dev/stdin "$tools/$1"; }
+echo 'g++ 9999 build required the compiler' >"$tools/list"
+prints g++ 9999.1.0
+PATH=$tools:$PATH list=$tools/list expect 0 '^$' --for build
+echo 'g++ 2 build required the compiler' >"$tools/list"
+prints g++ 1.9.0
+PATH=$tools:$PATH list=$tools/list expect 1 'missing: g[+][+] 2 or later' --for build
+rm "$tools/list" "$tools/g++"
+
 # A server that already has a systemd unit is left alone.
 printf '%s 9999 build required a server\n' etcd-server nats-server postgresql-15 >>"$list"
 ln -s /bin/false "$tools/systemctl"
@@ -45,16 +55,15 @@ PATH=$tools:$PATH expect 0 '^$' --for build
 # A host with dnf instead of apt, whose rpm finds nothing installed.
 for tool in awk dirname grep id; do ln -s "$(command -v $tool)" "$tools"; done
 for tool in dnf rpm; do ln -s /bin/false "$tools/$tool"; done
-PATH=$tools list=.ci/packages.txt expect 1 "dnf install 'gcc-c.*'cmake'.*'liburing-devel'" --for build
+PATH=$tools list=.ci/packages.txt expect 1 "dnf install .*'gcc-c.*'cmake'.*'liburing-devel'" --for build
 
 # RHEL 9 has g++ 11. A newer one from dnf or on the PATH lets set-up go on.
-prints() { rm -f "$tools/$1" && printf '#!/bin/sh\nprintf "%s"\n' "$2" | install /dev/stdin "$tools/$1"; }
 prints dnf '8.5.0\n11.5.0\n'
 PATH=$tools expect 1 'dnf offers 11.*nothing was installed.*podman build --output dist' --for build
-prints g++ 13
+prints g++ 16.1.0
 PATH=$tools expect 1 'dnf install' --for build
 prints g++ 11.5.0
-prints dnf '14.2.1\n9.1.0\n'
+prints dnf '16.2.1\n9.1.0\n'
 PATH=$tools expect 1 'dnf install' --for build
 
 if awk '$3 == "build" { print $1 }' .ci/packages.txt | grep -E 'tidy|format|chromium|fio|etcd'; then

@@ -41,7 +41,7 @@ RULES = {
     "spelling": (tools.check_spelling, "codespell"),
     "python": (tools.check_python, "flake8 and mypy, except the files listed in .flake8"),
     "headers": (tools.check_headers, "public headers compile alone"),
-    "clang-tidy": (tools.check_clang_tidy, "clang-tidy 14, .clang-tidy"),
+    "clang-tidy": (tools.check_clang_tidy, "clang-tidy 22, .clang-tidy"),
 }
 
 

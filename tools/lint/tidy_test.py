@@ -184,7 +184,7 @@ BANNED = [
     "x = rand();", "strcpy(a, b);", "sprintf(a, b);", "x = std::stoi(s);", "x = atoi(s);",
     "x = strtol(s, 0, 10);", "p = malloc(8);", "free(p);", "p = new int;", "delete p;",
     "goto out;", "throw 1;", "dynamic_cast<A*>(b);", "assert(x);", "x = NULL;", "typedef int T;",
-    "std::format(a);", "a << std::endl;", "alloca(8);", "std::bind(f);", "setjmp(x);",
+    "a << std::endl;", "alloca(8);", "std::bind(f);", "setjmp(x);",
 ]
 HARMLESS = [
     "operand();", "ring.free();", "new_name = 1;", "A(const A&) = delete;", '"goto " + place;',
@@ -246,8 +246,8 @@ class Rules(unittest.TestCase):
         shutil.rmtree(self.root)
         write(self.root, {".clang-tidy": None, "good.cpp": "int some_value() {\n    return 1;\n}\n",
                           "bad.cpp": "int SomeValue() {\n    return 1;\n}\n"})
-        program = tools.need("clang-tidy-14")
-        options = ["--", "-std=c++20"]
+        program = tools.need("clang-tidy-22")
+        options = ["--", "-std=c++23"]
         self.assertEqual(tools.clang_tidy(program, self.root, ["good.cpp", *options]), [])
         found = tools.clang_tidy(program, self.root, ["bad.cpp", *options])
         self.assertTrue(any("SomeValue" in str(finding) for finding in found), found)
@@ -259,10 +259,10 @@ class Rules(unittest.TestCase):
                           "b.cpp": "int other_value() {\n    return 1;\n}\n",
                           "c.cpp": good.format(1, "c"), "d.cpp": good.format(2, "d"),
                           "bad.cpp": "int SomeValue() {\n    return 1;\n}\n"})
-        program = tools.need("clang-tidy-14")
+        program = tools.need("clang-tidy-22")
 
         def read(*paths):
-            found = tools.tidy_batch(program, self.root, paths, ["-std=c++20"])
+            found = tools.tidy_batch(program, self.root, paths, ["-std=c++23"])
             return [finding.path for finding in found]
 
         self.assertEqual(read("a.cpp", "b.cpp"), [])
@@ -271,7 +271,7 @@ class Rules(unittest.TestCase):
         self.assertEqual(read("gone.cpp"), [".clang-tidy"])  # it did not run
 
     def test_clang_tidy_is_cached_by_content_across_checkouts(self):
-        program = tools.need("clang-tidy-14")
+        program = tools.need("clang-tidy-22")
         files = {".clang-tidy": None, "a.cpp": "#include <a.hpp>\n",
                  "include/a.hpp": "int SomeValue(); // NOLINT\n"}
 

@@ -11,6 +11,7 @@
 #
 # Environment: MIRROR (default: the first http(s) Debian mirror of this machine's apt sources),
 # SUITE (bookworm, the default, is Debian 12; trixie is Debian 13),
+# TOOLCHAIN=0 takes the suite's own GCC, CMake and Node.js instead of those of .ci/toolchain,
 # CHROOT (default: a temporary folder that is removed), KEEP=1 keeps it,
 # SKIP (a regular expression of quick start commands to leave out),
 # TLA2TOOLS_JAR (without it the quick starts of `promtact verify` are skipped).
@@ -24,6 +25,7 @@ skip() {
 }
 [[ $(id -u) == 0 ]] || skip "needs root (chroot and debootstrap)"
 command -v debootstrap >/dev/null || skip "needs debootstrap (apt-get install debootstrap)"
+[[ ${TOOLCHAIN-} == 0 ]] || command -v micromamba >/dev/null || skip "needs micromamba"
 unshare --mount true 2>/dev/null || skip "needs CAP_SYS_ADMIN for a mount namespace"
 
 mirror=${MIRROR:-$(cat /etc/apt/sources.list /etc/apt/sources.list.d/*.{list,sources} 2>/dev/null |
@@ -50,6 +52,13 @@ cp /etc/hosts "$root/etc/hosts"
 rm -rf "$root/src"
 git clone --quiet --no-local "$repository" "$root/src"
 mkdir "$root/src/dist"
+# The toolchain names its own folder, so that has the same path inside the chroot and outside.
+if [[ ${TOOLCHAIN-} != 0 && ! -e $root/toolchain ]]; then
+  folder=$(realpath "$root")/toolchain
+  "$repository/.ci/toolchain" "$folder"
+  mkdir -p "$root${folder%/*}"
+  ln -s /toolchain "$root$folder"
+fi
 for target in "$@"; do
   if [[ $target == *.deb ]]; then cp "$target" "$root/src/dist"; fi
 done
@@ -62,7 +71,7 @@ echo "bare_debian: base system and clone after $((SECONDS - began)) s"
 
 cat >"$root/run.sh" <<'INSIDE'
 set -euo pipefail
-export HOME=/root PATH=/usr/sbin:/usr/bin:/sbin:/bin LC_ALL=C.UTF-8
+export HOME=/root PATH=/toolchain/bin:/usr/sbin:/usr/bin:/sbin:/bin LC_ALL=C.UTF-8
 cd /src
 if compgen -G 'dist/*.deb' >/dev/null; then
   apt-get update -q
@@ -74,7 +83,8 @@ if compgen -G 'dist/*.deb' >/dev/null; then
   promtact gates || (($? == 77)) # the disk may be in use
   # What the packages recommend, and the servers that the guides name.
   # shellcheck disable=SC2046
-  add $(dpkg-query -W -f '${Recommends} ' 'promtact*' | tr -d ,) etcd-server redis-server
+  add $(dpkg-query -W -f '${Recommends} ' 'promtact*' | sed 's/([^)]*)//g; s/,//g') \
+    etcd-server redis-server
   skip=$(cat /skip)
   if [[ -d /usr/include/promtact ]] && grep -q '^Version: 0\.15' <(apt-cache show libraft-dev); then
     add libraft-dev

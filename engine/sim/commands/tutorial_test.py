@@ -71,7 +71,7 @@ def a_real_cluster_confirms_the_bug() -> None:
 
 def a_message_without_an_encoding_gets_one_line(correct: str) -> None:
     SOURCE.write_text(correct.replace("Version version{};", "Version version{}; std::string s{};"))
-    output = shell("c++ -std=c++20 -fsyntax-only -I../prefix/include main.cpp", 1)
+    output = shell("c++ -std=c++23 -fsyntax-only -I../prefix/include main.cpp", 1)
     error, = re.findall("error: .*", output)
     assert "std::string encode() const" in error
 
@@ -86,7 +86,7 @@ def wrong_handlers_do_not_compile(correct: str) -> None:
         correct.replace(*slip).replace(" override", "").replace("abd", f"abd{n}")
         + f'auto p{n} = promtact::sim::node_protocol<abd{n}::Register>("p");\n'
         for n, slip in enumerate(slips)))
-    output = shell("c++ -std=c++20 -fsyntax-only -I../prefix/include slips.cpp", 1)
+    output = shell("c++ -std=c++23 -fsyntax-only -I../prefix/include slips.cpp", 1)
     assert len(re.findall("error: .*A node needs: void on_start", output)) == len(slips) - 1
     assert "on_restart is never called" in output
 

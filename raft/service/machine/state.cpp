@@ -23,7 +23,6 @@ constexpr std::size_t head_bytes_max = std::size_t{16} << 20;
 
 wire::Bytes address_context(const wire::Member& member) {
     wire::Bytes context;
-    context.reserve(64); // without it, g++ 12 warns at -O3 of an overflow that cannot happen
     wire::Writer out(context);
     out(member.id, member.peer, member.client);
     return context;

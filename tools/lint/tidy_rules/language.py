@@ -29,7 +29,6 @@ BANNED = [
     (r"(?<![\w.])assert\s*\(", "assert vanishes in release: PROMTACT_ASSERT"),
     (r"\bNULL\b", "NULL: nullptr"),
     (r"\btypedef\b", "typedef: using"),
-    (r"\bstd::(?:format|source_location|views|expected)\b", "clang 14 does not have it"),
     (r"\bstd::endl\b", "std::endl flushes: '\\n'"),
     (r"\bstd::bind\b", "std::bind: a lambda"),
 ]

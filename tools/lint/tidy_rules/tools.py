@@ -19,7 +19,7 @@ from .includes import includes, resolve
 from .shape import code_files
 from .tree import Finding
 
-WARNINGS = ["-std=c++20", "-fsyntax-only", "-Wall", "-Wextra", "-Wpedantic", "-Wconversion",
+WARNINGS = ["-std=c++23", "-fsyntax-only", "-Wall", "-Wextra", "-Wpedantic", "-Wconversion",
             "-Wshadow", "-Wold-style-cast", "-Werror", "-x", "c++"]
 C_WARNINGS = ["-std=c11", "-fsyntax-only", "-Wall", "-Wextra", "-Werror", "-x", "c"]
 
@@ -29,6 +29,13 @@ def need(program):
     if not found:
         raise SystemExit(f"lint needs {program}: run 'make setup'")
     return found
+
+
+@functools.cache
+def libstdcxx_option() -> str:
+    """Makes clang read the standard library of the g++ on the PATH."""
+    libgcc = subprocess.check_output([need("g++"), "-print-libgcc-file-name"], text=True)
+    return f"--gcc-install-dir={Path(libgcc).parent}"
 
 
 def parallel(function, items):
@@ -125,11 +132,12 @@ def check_headers(tree):
     flags = include_flags(tree)
     headers = [path for path in sorted(tree.selection.paths())
                if "/include/promtact/" in path and path.endswith((".hpp", ".h"))]
-    compilers = [need("clang++-14")] + ([need("g++")] if tree.everything else [])
+    compilers = [[need("clang++-22"), libstdcxx_option()]]
+    compilers += [[need("g++")]] if tree.everything else []
     jobs = []
     for header in headers:
         name = header.split("/include/", 1)[1]
-        jobs += [(header, name, [compiler, *WARNINGS, *flags, "-"]) for compiler in compilers]
+        jobs += [(header, name, [*compiler, *WARNINGS, *flags, "-"]) for compiler in compilers]
         if header.endswith(".h"):
             jobs.append((header, name, [need("gcc"), *C_WARNINGS, *flags, "-"]))
             jobs.append((header, name,
@@ -243,7 +251,7 @@ def cached_tidy_batch(program, tree, paths, options):
     binary = os.stat(program)
     salt = repr([binary.st_size, binary.st_mtime_ns, Path(__file__).read_text(),
                  [(source.path, source.text) for source in tree.files(".clang-tidy")]])
-    arguments = (need("clang++-14"), tree.root, paths, options, salt)
+    arguments = (need("clang++-22"), tree.root, paths, options, salt)
     key = cache.translation_unit_key(*arguments)
     entry = cache.folder() / "clang-tidy" / str(key)
     try:
@@ -262,13 +270,13 @@ def did_not_check(finding):
 
 def check_clang_tidy(tree):
     """clang-tidy on new files and changed lines, one translation unit per target and folder."""
-    program = need("clang-tidy-14")
+    program = need("clang-tidy-22")
     database, failure = _tidy_database(tree)
     if failure:
         yield failure
         return
     # Examples that build against the installed package are not in the database.
-    plain = ("-std=c++20", *include_flags(tree))
+    plain = ("-std=c++23", libstdcxx_option(), *include_flags(tree))
     how = {path: (path, plain) for path in tree.paths if re.fullmatch(r"examples/.*\.cpp", path)}
     for entry in reversed(database):  # of several targets that compile a file, the first counts
         path = os.path.relpath(entry["file"], tree.root)

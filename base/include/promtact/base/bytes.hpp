@@ -21,10 +21,7 @@ namespace promtact {
 namespace detail {
 template <std::unsigned_integral T>
 constexpr T to_little_endian(T value) noexcept {
-    if constexpr (std::endian::native == std::endian::little || sizeof(T) == 1) return value;
-    if constexpr (sizeof(T) == 2) return __builtin_bswap16(value);
-    if constexpr (sizeof(T) == 4) return __builtin_bswap32(value);
-    if constexpr (sizeof(T) == 8) return __builtin_bswap64(value);
+    return std::endian::native == std::endian::little ? value : std::byteswap(value);
 }
 } // namespace detail
 

@@ -505,7 +505,6 @@ Math.random = () => {
 
 if (isMainThread) {
     require("./inspector.cjs").claimPort();
-    require("./optimizer.cjs").delay();
     process.stdout.write = process.stderr.write.bind(process.stderr);
 }
 

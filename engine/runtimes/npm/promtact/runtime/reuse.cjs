@@ -15,7 +15,6 @@ const Module = require("node:module");
 const { inspect, types } = require("node:util");
 const { runInNewContext } = require("node:vm");
 const { MessagePort } = require("node:worker_threads");
-const optimizer = require("../optimizer.cjs");
 const { quietly } = require("./guards.cjs");
 
 const { apply, defineProperty, getOwnPropertyDescriptor, getPrototypeOf, isExtensible } = Reflect;
@@ -159,7 +158,6 @@ function isUnchanged({ keys, properties, prototype, extensible, size }, object) 
  */
 exports.watch = async (shared) => {
     const { LoadCache } = require("internal/modules/esm/module_map");
-    if (!LoadCache) return; // before Node.js 18.19
     const modules = MODULES.map((name) => require(`node:${name}`));
     const owners = [...modules, inspect, console];
     const hidden = [[], new Map(), new Set(), ""].map((one) => one[Symbol.iterator]());
@@ -181,6 +179,5 @@ exports.release = () => {
     if (isSpoiled || countDescriptors() !== descriptors) return false;
     if (process.memoryUsage().heapUsed > HEAP_BYTES_MAX) return false;
     forgetModules();
-    optimizer.delay(); // only now, since this program needs few new workers
     return true;
 };
