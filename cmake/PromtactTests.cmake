@@ -227,6 +227,8 @@ function(promtact_bench unit)
   add_executable(${unit}_bench EXCLUDE_FROM_ALL ${arg_FILES})
   add_dependencies(promtact_benchmarks ${unit}_bench)
   promtact_settings(${unit}_bench)
+  # Google Benchmark's macros use __COUNTER__.
+  target_compile_options(${unit}_bench PRIVATE $<$<CXX_COMPILER_ID:Clang>:-Wno-c2y-extensions>)
   promtact_use(PRIVATE ${unit}_bench benchmark::benchmark benchmark::benchmark_main ${arg_DEPENDS})
   if(PROMTACT_TESTS)
     add_test(NAME bench-smoke.${unit} COMMAND ${unit}_bench --benchmark_min_time=0.001)

@@ -21,9 +21,10 @@ constexpr auto tcx_ingress = static_cast<bpf_attach_type>(46);
 
 Error attach_error(int sys_errno, const char* what, const AttachTarget& target) {
     std::string context = std::string{what} + " to " + target.name();
-    if (sys_errno == EPERM || sys_errno == EACCES)
+    if (sys_errno == EPERM || sys_errno == EACCES) {
         context += ": needs CAP_NET_ADMIN and CAP_BPF (" +
                    capability_advice({"CAP_BPF", "CAP_NET_ADMIN"}) + ")";
+    }
     if (sys_errno == EBUSY) context += ": another program is attached and is left alone";
     return Error::from_errno(sys_errno, std::move(context));
 }

@@ -144,10 +144,11 @@ Result<std::vector<std::uint32_t>> our_programs() {
     for (std::size_t seen = 0; seen < programs_max; ++seen) {
         const int status = bpf_prog_get_next_id(id, &id);
         if (status == -ENOENT) return ids;
-        if (status != 0)
+        if (status != 0) {
             return Error::from_errno(
                 -status, "list programs: needs CAP_SYS_ADMIN (" +
                              capability_advice({"CAP_SYS_ADMIN"}) + ")");
+        }
         const UniqueFd fd{bpf_prog_get_fd_by_id(id)};
         bpf_prog_info info{};
         std::uint32_t size = sizeof info;

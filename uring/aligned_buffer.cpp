@@ -19,9 +19,10 @@ constexpr std::uint64_t bytes_max = std::uint64_t{1} << 30; // of one registered
 Result<void> populate(std::span<std::byte> memory) {
     prefer_huge_pages(memory);
     if (::madvise(memory.data(), memory.size(), MADV_POPULATE_WRITE) == 0) return {};
-    if (errno != EINVAL) // before Linux 5.14: at the first use
+    if (errno != EINVAL) { // before Linux 5.14: at the first use
         return Error::from_errno(
             errno, "populate " + std::to_string(memory.size()) + " bytes of buffers");
+    }
     return {};
 }
 

@@ -117,8 +117,10 @@ TEST_F(WriterOnDisk, GroupOfBlocksLandsBitExact) {
     BlockWriter writer = open({.mode = WriteMode::separate, .depth = 4});
     std::vector<std::vector<std::byte>> data;
     std::vector<BlockWrite> blocks;
+    data.reserve(20);
     for (unsigned i = 0; i < 20; ++i)
         data.push_back(pattern(4096, i));
+    blocks.reserve(20);
     for (unsigned i = 0; i < 20; ++i)
         blocks.push_back({.offset = i * 4096, .data = data[i]});
 

@@ -522,6 +522,7 @@ FlagSet::Outcome FlagSet::evaluate(std::span<const std::string> arguments) {
     }
     state.assignments = std::move(parsed.assignments);
     std::vector<std::string> words;
+    words.reserve(parsed.positionals.size());
     for (const std::size_t at : parsed.positionals)
         words.push_back(arguments[at]);
     if (const auto problem = state.check_positionals(words)) {

@@ -62,6 +62,7 @@ table_of(const std::string& reference, const std::filesystem::path& directory) {
                 const Histogram histogram, histogram_of(one, path.string(), problems));
             if (histogram.count() == 0) break;
             std::vector<std::uint64_t> table;
+            table.reserve(table_size);
             for (std::size_t i = 0; i < table_size; ++i) {
                 table.push_back(histogram.percentile_ppm(
                     static_cast<std::uint32_t>((2 * i + 1) * 1'000'000 / (2 * table_size))));

@@ -33,6 +33,7 @@ using ::testing::Not;
 
 std::vector<std::string> rows_of(const Fleet& fleet) {
     std::vector<std::string> rows;
+    rows.reserve(fleet.hosts.size());
     for (const FleetHost& host : fleet.hosts)
         rows.push_back(host.name + " " + std::string(to_string(host.status)));
     return rows;

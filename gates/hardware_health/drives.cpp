@@ -153,7 +153,7 @@ DriveReport read_drive_report(
     const SystemRoots& roots) {
     const std::filesystem::path folder = roots.sys + "/block/" + drive.name + "/device";
     const std::string vendor = read_trimmed(folder / "vendor").value_or("");
-    const Unread no_health{Cause::virtual_disk, drive.name + " does not report its health"};
+    Unread no_health{Cause::virtual_disk, drive.name + " does not report its health"};
     if (!nvme::is_drive(drive) && !drive.name.starts_with("sd")) return no_health;
     // A hypervisor may pass on the report of a real drive, so a virtual disk is asked too.
     DriveReport report =

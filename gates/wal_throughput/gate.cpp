@@ -221,9 +221,10 @@ void note(GateReport& report, const Row& row, const Pairs& pairs, std::uint64_t 
                      percent(ratio.low) + " to " + percent(ratio.high) + "), " +
                      percent(row.limit_ppm) + " required, and " + percent(bare.median) +
                      " of bare writes";
-    if (shared_cpu)
+    if (shared_cpu) {
         report.reason +=
             ", while other programs used " + std::to_string(foreign_percent) + " % of the CPU";
+    }
     report.remedy = wal_throughput_info.remedy;
 }
 

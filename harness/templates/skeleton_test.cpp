@@ -53,11 +53,12 @@ TEST_F(Skeleton, ADirectoryThatHoldsSomethingIsLeftAlone) {
 }
 
 TEST_F(Skeleton, ANameMustBeOne) {
-    for (const char* bad : {"", "a b", "1a", "-a", "a;b", "test", "a/b", "\x07", "protocol_test"})
+    for (const char* bad : {"", "a b", "1a", "-a", "a;b", "test", "a/b", "\x07", "protocol_test"}) {
         EXPECT_EQ(
             write_skeleton(directory_, bad, skeleton_files("cluster")).error().code,
             Errc::invalid_argument)
             << bad;
+    }
     EXPECT_FALSE(std::filesystem::exists(directory_));
 }
 

@@ -120,6 +120,7 @@ TEST(HistoryReport, TextStaysText) {
 TEST(HistoryReport, EmptyAndLongHistoriesGiveSmallPages) {
     for (const std::uint64_t length : {0U, 1U, 50'000U}) {
         std::vector<Operation> operations;
+        operations.reserve(length);
         for (std::uint64_t i = 0; i < length; ++i)
             operations.push_back(at_second(i, 0, Function::write, "1"));
         const History history = recorded(std::move(operations));

@@ -138,7 +138,7 @@ class Unpacker {
 
     // Follows links in all but the last part. Empty for the top directory; unset for a loop.
     [[nodiscard]] std::optional<fs::path> confined(const fs::path& name) const {
-        const fs::path path = cleaned(name);
+        fs::path path = cleaned(name);
         if (directory(path.parent_path())) return path;
         const auto parent = resolve_inside(descriptor_path(top_), path.parent_path());
         return parent ? std::optional(*parent / path.filename()) : std::nullopt;

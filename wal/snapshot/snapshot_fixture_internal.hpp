@@ -57,6 +57,7 @@ class MapStorage final : public Storage {
 
     [[nodiscard]] std::vector<std::string> names() const {
         std::vector<std::string> out;
+        out.reserve(files.size());
         for (const auto& [name, content] : files)
             out.push_back(name);
         return out;

@@ -220,6 +220,7 @@ Finding commit_from_threads(StoragePlace& place) {
     PROMTACT_TRY_ASSIGN(const auto log, wal::Log::open(make, config));
     std::array<std::optional<Error>, committers> failed{};
     std::vector<std::thread> threads;
+    threads.reserve(committers);
     for (std::size_t t = 0; t < committers; ++t) {
         threads.emplace_back([&, t] {
             for (Lsn i = 1; i <= each && !failed[t]; ++i) {

@@ -121,6 +121,7 @@ void add_protocol_flag(harness::FlagSet& flags, const Tool& tool, std::string& n
         return;
     }
     std::vector<std::string> names;
+    names.reserve(tool.protocols.size());
     for (const Protocol& protocol : tool.protocols)
         names.push_back(protocol.name);
     flags.choice(

@@ -26,6 +26,7 @@ int run_node(const Tool& tool, std::span<const std::string> arguments) {
         tool.program + " node",
         "Runs one node as a node program, which reads events from stdin and answers on stdout.");
     std::vector<std::string> names;
+    names.reserve(tool.protocols.size());
     for (const Protocol& protocol : tool.protocols)
         names.push_back(protocol.name);
     set.choice("protocol", name, names, "protocol to run, which the scenario must name too");

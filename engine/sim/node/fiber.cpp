@@ -85,7 +85,8 @@ promtact_switch_stack:
 
 void Fiber::prepare_context() {
     // A new mapping is zero: 6 registers, the entry, and a return address that ends backtraces.
-    auto** top = static_cast<void**>(stack_of(mapping_)) + fiber_stack_bytes / sizeof(void*);
+    constexpr std::size_t words = fiber_stack_bytes / sizeof(void*);
+    auto** top = static_cast<void**>(stack_of(mapping_)) + words;
     top[-2] = reinterpret_cast<void*>(&serve);
     own_ = top - 8;
 }

@@ -93,6 +93,7 @@ std::string trail_text(const Timeline& timeline, std::size_t room) {
 
 std::string suspects_text(const Timeline& timeline) {
     std::vector<TraceLine> lines;
+    lines.reserve(timeline.suspects.messages.size());
     for (const std::size_t index : timeline.suspects.messages)
         lines.push_back({.moment = index});
     const std::string text = marked_text(timeline, lines);

@@ -152,6 +152,7 @@ FaultWeights swarmed(Scenario& scenario, const StrategyOptions& options, std::ui
 void add_priorities(Scenario& scenario, std::uint32_t changes, std::uint64_t seed) {
     Draws draws(seed, priority_purpose, 0);
     std::vector<std::uint64_t> ends;
+    ends.reserve(changes);
     for (std::uint32_t n = 0; n < changes; ++n)
         ends.push_back(draws.between(1, last_of_faults(scenario)));
     std::sort(ends.begin(), ends.end());

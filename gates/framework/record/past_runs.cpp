@@ -84,6 +84,7 @@ class Distinct {
     }
     std::vector<PastRun> take() {
         std::vector<PastRun> all;
+        all.reserve(runs_.size());
         for (auto& [summary, run] : runs_)
             all.push_back(std::move(run));
         std::ranges::sort(all, {}, [](const PastRun& run) {

@@ -105,7 +105,8 @@ void add_status(Samples& out, const wire::NodeStatus& node) {
 } // namespace
 
 void Latencies::add(std::chrono::nanoseconds latency) {
-    const std::size_t bucket = std::bit_width(static_cast<std::uint64_t>(latency / first_bucket));
+    const auto bucket = static_cast<std::size_t>(
+        std::bit_width(static_cast<std::uint64_t>(latency / first_bucket)));
     ++buckets[std::min(bucket, buckets.size() - 1)];
     sum += latency;
 }

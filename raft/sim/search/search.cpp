@@ -51,9 +51,10 @@ class Search final : public sim::SearchSession {
         const Settings settings = settings_of(scenario);
         std::vector<SearchNode> nodes;
         nodes.reserve(scenario.nodes);
-        for (std::uint32_t id = 1; id <= scenario.nodes; ++id)
+        for (std::uint32_t id = 1; id <= scenario.nodes; ++id) {
             nodes.emplace_back(
                 settings, id, SearchLimits{bounds.terms, bounds.log, settings.search_damage});
+        }
         return nodes;
     }
 

@@ -15,6 +15,7 @@ constexpr std::array<std::uint64_t, 6> pool_shares{0, 0, 6, 8, 4, 1};
 
 Prelude pick_prelude(const Occasion& occasion, const std::vector<Kind>& kinds, Dice& dice) {
     std::vector<std::uint64_t> weights;
+    weights.reserve(occasion.preludes.size());
     for (const Prelude& one : occasion.preludes)
         weights.push_back(kinds[one.fault.kind].weight * (1 + last_level - one.fault.level));
     return occasion.preludes[dice.pick(weights)];

@@ -128,6 +128,7 @@ Result<void> Server::run(const std::vector<in_addr>& members) {
 void Server::wait_and_receive() {
     std::erase_if(inbound_, [](const auto& one) { return !one.second.link.socket; });
     std::vector<pollfd> polled;
+    polled.reserve(detector_.peers.size());
     for (const auto& [id, peer] : detector_.peers)
         polled.push_back({peer.link.socket.get(), peer.link.events(), 0});
     for (const auto& [number, one] : inbound_)

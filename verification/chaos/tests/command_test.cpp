@@ -4,6 +4,8 @@
 // `promtact chaos` as a user runs it.
 #include <csignal>
 
+#include <sys/syscall.h>
+
 #include <promtact/block/volume.hpp>
 #include <promtact/chaos/network.hpp>
 #include <promtact/trace/seccomp_filter.hpp>

@@ -106,7 +106,7 @@ std::uint64_t role_of_write(const Op& op, const Facts& facts, std::uint64_t sect
                                               : 2;
     return mixed(
         {place, facts.overwrites, facts.hot, op.mapped, sectors > 1,
-         std::bit_width(op.length) / 6U});
+         static_cast<unsigned>(std::bit_width(op.length)) / 6U});
 }
 
 // The operations on one file that no sync has covered yet.

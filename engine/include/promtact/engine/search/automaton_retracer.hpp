@@ -88,6 +88,7 @@ class AutomatonRetracer {
     }
     void look(std::size_t at, const A& before) {
         std::vector<const A*> nodes;
+        nodes.reserve(nodes_.size());
         for (const A& node : nodes_)
             nodes.push_back(&node);
         if (auto found = history_.look(nodes, at, before)) note_broken(retrace_, *std::move(found));

@@ -113,7 +113,7 @@ class ModelRun final : public WorkloadRun {
 
 /// The workload of a model, for NodeOptions::workloads. Each run starts with a copy of `model`.
 template <class Model>
-WorkloadType workload_of(Model model = {}) {
+WorkloadType workload_of(Model model = {}) { // NOLINT(performance-unnecessary-value-param)
     if constexpr (requires { &Model::workload; }) {
         return model.workload();
     } else {

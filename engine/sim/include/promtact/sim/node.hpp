@@ -401,7 +401,7 @@ node_protocol(const std::string& name, const NodeOptions<N>& options = {}, Argum
     static_assert(
         !requires { &N::on_crash; }, "on_crash is never called: a crash destroys the node");
     return detail::erased_protocol(
-        name, [arguments...] { return std::make_unique<N>(arguments...); },
+        name, [... kept = std::move(arguments)] { return std::make_unique<N>(kept...); },
         {.invariants = detail::erased_properties<N>(options.invariants),
          .eventually = detail::erased_properties<N>(options.eventually),
          .within = options.within,

@@ -54,6 +54,7 @@ std::string search_lacks(bool prepared) {
 
 /// The search of a protocol's clusters, or what it lacks.
 template <class C>
+// NOLINTNEXTLINE(performance-unnecessary-value-param): only one branch keeps them
 Searching searching_of(MakeCluster<C> make, PrepareSearch<C> prepare) {
     // A comparison would look for operators of Explorer<C>, which such a cluster may not have.
     Searching searching{.lacks = search_lacks<C>(static_cast<bool>(prepare))};

@@ -78,6 +78,7 @@ sim::Protocol machine_protocol(service::MachineType type, MachineTest<service::S
 
 /// The protocol of service::machine_type<M>(name, arguments...).
 template <service::Replicable M, class... Arguments>
+// NOLINTNEXTLINE(performance-unnecessary-value-param): only one branch changes `test`
 sim::Protocol machine_protocol(std::string name, MachineTest<M> test, Arguments... arguments) {
     using Erased = service::StateMachine;
     const auto unwrap = [](const Erased& erased) -> const M& {
