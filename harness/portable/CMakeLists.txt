@@ -99,6 +99,7 @@ add_dependencies(promtact_portable promtact promtact_replacements)
 target_link_libraries(promtact_portable PRIVATE -Wl,--start-group $<TARGET_FILE:promtact_replacements> ${own_libraries}
                       ${static_libraries} -Wl,--end-group)
 target_include_directories(promtact_portable PRIVATE $<TARGET_PROPERTY:promtact_cli,INTERFACE_INCLUDE_DIRECTORIES>)
+set(CMAKE_LINK_DEPENDS_USE_LINKER OFF) # CMake's own --dependency-file would replace the one that a test reads
 target_link_options(promtact_portable PRIVATE -static-pie -s LINKER:--gc-sections,-z,now
                     LINKER:--wrap=dlopen,--wrap=dlsym,--wrap=dlerror
                     "LINKER:--dependency-file=${CMAKE_CURRENT_BINARY_DIR}/inputs.d")

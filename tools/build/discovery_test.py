@@ -83,7 +83,7 @@ discover_tests(PROGRAM "{self.build}/unit" UNIT a KIND unit TIMEOUT 60 SLOW Larg
                      "RealReceiver.A verification/chaos/a.cpp\n", built_at=1000, body=body)
         self.program("unit", "A.Unit wal/a.cpp\n", built_at=1000, body=body)
         done = self.run_tests("-j6")
-        self.assertIn("0 tests failed out of 5", done.stdout)
+        self.assertIn("100% tests passed out of 5", done.stdout)
 
     def test_three_unit_tests_that_wait_share_two_cpus(self):
         (self.build / "CTestTestfile.cmake").write_text(f"""
@@ -92,7 +92,7 @@ discover_tests(PROGRAM "{self.build}/unit" UNIT a KIND unit TIMEOUT 10 WAITS TRU
 """)
         body = ': >"${1##*.}"; until [ -e X -a -e Y -a -e Z ]; do sleep 0.01; done'
         self.program("unit", "A.X a.cpp\nA.Y a.cpp\nA.Z a.cpp\n", built_at=1000, body=body)
-        self.assertIn("0 tests failed out of 3", self.run_tests("-j7").stdout)
+        self.assertIn("100% tests passed out of 3", self.run_tests("-j7").stdout)
 
     def test_the_log_has_progress_failures_and_skips_but_no_passes(self):
         passing = "".join(f"Log.Passes{n} ./wal/log_test.cpp\n" for n in range(100))

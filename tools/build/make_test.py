@@ -98,7 +98,7 @@ class Output(Checkout):
                                      ("Disk.Cuts", "gtest", 77), ("Etcd.Runs", "script", 77),
                                      ("Log.Appends", "script", 0))))
         printed = self.shell("make test")
-        self.assertRegex(printed, r"(?s)0 tests failed out of 5\n.*by reason:\n  needs etcd: "
+        self.assertRegex(printed, r"(?s)100% tests passed out of 5\n.*by reason:\n  needs etcd: "
                                   r"Etcd.Runs\n  needs root: Disk.Cuts, Net.\* \(2\)\n")
         self.assertEqual(printed.count("Etcd.Runs"), 1)
 

@@ -25,6 +25,6 @@ condense() {
   done
 }
 
-cmake --preset "$1" --log-level=WARNING --no-warn-unused-cli >/dev/null
+cmake --preset "$1" --log-level=WARNING -Wno-unused-cli >/dev/null
 if [[ -t 1 && ${TERM:-dumb} != dumb ]]; then exec cmake --build --preset "$@"; fi
 NINJA_STATUS='[%f/%t] ' cmake --build --preset "$@" | condense

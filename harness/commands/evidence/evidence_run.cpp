@@ -95,7 +95,7 @@ std::string summary_line(const std::vector<std::string>& lines, const gates::Gat
         return strings::joined(parts);
     }
     const auto totals = std::find_if(lines.rbegin(), lines.rend(), [](const std::string& line) {
-        return line.find("% tests passed, ") != std::string::npos;
+        return line.find("% tests passed") != std::string::npos;
     });
     const bool ctest =
         lines.back().starts_with("Total Test time") || lines.back().starts_with('\t');
