@@ -11,7 +11,7 @@
 #
 # Environment: MIRROR (default: the first http(s) Debian mirror of this machine's apt sources),
 # SUITE (bookworm, the default, is Debian 12; trixie is Debian 13),
-# TOOLCHAIN=0 takes the suite's own GCC, CMake and Node.js instead of those of .ci/toolchain,
+# SUITE_GCC=1 takes the suite's own GCC, and only CMake and Node.js from .ci/toolchain,
 # CHROOT (default: a temporary folder that is removed), KEEP=1 keeps it,
 # SKIP (a regular expression of quick start commands to leave out),
 # TLA2TOOLS_JAR (without it the quick starts of `promtact verify` are skipped).
@@ -25,7 +25,7 @@ skip() {
 }
 [[ $(id -u) == 0 ]] || skip "needs root (chroot and debootstrap)"
 command -v debootstrap >/dev/null || skip "needs debootstrap (apt-get install debootstrap)"
-[[ ${TOOLCHAIN-} == 0 ]] || command -v micromamba >/dev/null || skip "needs micromamba"
+command -v micromamba >/dev/null || skip "needs micromamba"
 unshare --mount true 2>/dev/null || skip "needs CAP_SYS_ADMIN for a mount namespace"
 
 mirror=${MIRROR:-$(cat /etc/apt/sources.list /etc/apt/sources.list.d/*.{list,sources} 2>/dev/null |
@@ -53,9 +53,10 @@ rm -rf "$root/src"
 git clone --quiet --no-local "$repository" "$root/src"
 mkdir "$root/src/dist"
 # The toolchain names its own folder, so that has the same path inside the chroot and outside.
-if [[ ${TOOLCHAIN-} != 0 && ! -e $root/toolchain ]]; then
+if [[ ! -e $root/toolchain ]]; then
   folder=$(realpath "$root")/toolchain
   "$repository/.ci/toolchain" "$folder"
+  if [[ ${SUITE_GCC-} == 1 ]]; then rm "$folder"/bin/{gcc,cc,g++,c++,gcov}; fi
   mkdir -p "$root${folder%/*}"
   ln -s /toolchain "$root$folder"
 fi

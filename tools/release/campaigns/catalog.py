@@ -116,7 +116,7 @@ def test_campaigns() -> list[Campaign]:
         on_modelled_hosts("test-watch-probed", 45, "the same for a watch with a probe",
                           "watch_probed.py", PROMTACT),
         Campaign("newest-debian", 60, "the build with Debian testing's compiler and libraries",
-                 ("env", "SUITE=testing", "TOOLCHAIN=0", "tools/release/bare_debian.sh", "release"),
+                 ("env", "SUITE=testing", "SUITE_GCC=1", "tools/release/bare_debian.sh", "release"),
                  ("^tools/release/bare_debian", *CI)),
         ci_step("slow", 90, "the tests that take too long for CI",  # some run a guide's commands
                 (r"^(?!results/|docs/accuracy/|CHANGELOG|README)",)),
