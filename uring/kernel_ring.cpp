@@ -93,6 +93,7 @@ class LibRing final : public RingBackend {
     LibRing() = default;
     ~LibRing() override {
         if (!open_) return;
+        release_files();
         annotate_mappings(ring_, false);
         ::io_uring_queue_exit(&ring_);
     }
@@ -166,6 +167,15 @@ class LibRing final : public RingBackend {
     int data_sync(int fd) noexcept override { return ::fdatasync(fd) == 0 ? 0 : -errno; }
 
   private:
+    // The kernel frees a closed ring in the background, on Linux 6.1 up to 1 s later, and until
+    // then the file systems of its registered files cannot be unmounted. Unregistering is
+    // synchronous. It could block on an unanswered operation, and in a forked child it would take
+    // the files from the parent too.
+    void release_files() noexcept {
+        const bool answered = acquire(ring_.sq.khead) == acquire(ring_.cq.ktail);
+        if (answered && process_ == ::getpid()) ::io_uring_unregister_files(&ring_);
+    }
+
     std::uint32_t publish() noexcept {
         if (ring_.sq.sqe_head != ring_.sq.sqe_tail) {
             ring_.sq.sqe_head = ring_.sq.sqe_tail;
@@ -177,6 +187,7 @@ class LibRing final : public RingBackend {
     io_uring ring_{};
     bool open_ = false;
     bool ring_registered_ = false;
+    pid_t process_ = ::getpid();
     std::thread::id owner_ = std::this_thread::get_id();
 };
 

@@ -12,6 +12,7 @@
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/time.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include <gtest/gtest.h>
@@ -58,6 +59,41 @@ TEST_F(KernelRingTest, EveryModeOfferedAnswersInOrderOfItsTags) {
             }
         }
     }
+}
+
+TEST_F(KernelRingTest, AClosedRingHoldsNoFile) {
+    for (const RingMode mode : all_modes) {
+        SCOPED_TRACE(to_string(mode));
+        if (!offers(mode)) continue;
+        std::array<int, 2> ends{};
+        ASSERT_EQ(::pipe2(ends.data(), O_NONBLOCK | O_CLOEXEC), 0);
+        const UniqueFd reader{ends[0]};
+        {
+            const UniqueFd writer{ends[1]};
+            auto ring = Ring::open({.only = mode});
+            ASSERT_TRUE(ring->register_files(std::array{-1}));
+            ASSERT_TRUE(ring->update_file(0, writer.get()));
+            ASSERT_TRUE(ring->prepare({.kind = OpKind::nop}));
+            ASSERT_TRUE(ring->submit());
+        }
+        char byte = 0;
+        EXPECT_EQ(::read(reader.get(), &byte, 1), 0) << "the pipe still has a writer";
+    }
+}
+
+TEST_F(KernelRingTest, AForkedChildThatClosesTheRingLeavesItsFiles) {
+    auto ring = Ring::open({.only = RingMode::plain});
+    ASSERT_TRUE(ring);
+    ASSERT_TRUE(ring->register_files(std::array{-1}));
+    const pid_t child = ::fork();
+    if (child == 0) {
+        { const Ring closed = std::move(*ring); }
+        ::_exit(0);
+    }
+    int status = -1;
+    ASSERT_EQ(::waitpid(child, &status, 0), child);
+    EXPECT_EQ(status, 0);
+    EXPECT_TRUE(ring->update_file(0, -1));
 }
 
 TEST_F(KernelRingTest, AutomaticSetupRecordsWhatWasRefused) {
