@@ -81,10 +81,6 @@ GateReport skipped_for(const GateContext& context) {
          .remedy = resyncing ? "wait for the end of the resync, which /proc/mdstat shows"
                              : "unless this is the database itself, give the log its own disk",
          .detail = context.options().disk_user});
-    if (const auto log = inspect_storage(target_directory(context)).device) {
-        if (const std::string below = disk_users::backing_disk(*log); !below.empty())
-            report.parameters.push_back({"backing_disk", below});
-    }
     return report;
 }
 

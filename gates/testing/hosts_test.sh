@@ -193,10 +193,15 @@ END
     mkdir inner && mkfs.ext4 -q disk/inner && mount -o loop,noinit_itable disk/inner inner && sync -f disk
     snapshot=(promtact gates run disk_at_work --directory inner --snapshot-size 16MiB --election-timeout 1m --verbose)
     expect 0 'PASS +disk_at_work' "${snapshot[@]}"
+    alone=(promtact gates run durable_write_file --directory inner --duration 1s)
+    expect 0 'PASS +durable_write_file' "${alone[@]}" --out idle
+    expect 1 '^$' grep -rh backing_disk idle
     # The writer ends when this script closes the pipe.
     exec 3> >(until read -rt 0; do dd if=/dev/zero of=disk/log bs=1M count=1 conv=fsync status=none; sleep 0.1; done)
     expect 77 "or its backing disk $(findmnt -no SOURCE disk | cut -c6-)" "${snapshot[@]}"
     expect 0 '"backing_disk": "loop' grep -rh backing_disk state
+    expect 0 'PASS +durable_write_file' "${alone[@]}" --out busy
+    expect 0 '"backing_disk": "loop' grep -rh backing_disk busy
     exec 3>&-
     wait $!
     ;;

@@ -10,6 +10,7 @@
 #include <promtact/base/numbers.hpp>
 #include <promtact/base/os/interrupt_guard.hpp>
 #include <promtact/base/text.hpp>
+#include <promtact/gates/bulk_io.hpp>
 #include <promtact/gates/campaign.hpp>
 #include <promtact/gates/campaign_files.hpp>
 #include <promtact/gates/disk_fingerprint.hpp>
@@ -19,6 +20,7 @@
 #include <promtact/gates/result_links.hpp>
 #include <promtact/gates/runner.hpp>
 #include <promtact/gates/standing.hpp>
+#include <promtact/gates/storage_stack.hpp>
 
 #include "framework/evidence/machines_internal.hpp"
 #include "framework/host/disk_users_internal.hpp"
@@ -67,6 +69,12 @@ std::vector<PastRun> stored_runs(const RunnerConfig& config, const Place& place)
     std::vector<fs::path> folders = config.results;
     add_result_folder(folders, config.hosts);
     return local_runs(folders, place);
+}
+
+// Returns the disk that holds the file of a loop device below the directory, if there is one.
+std::string backing_disk_of(const fs::path& directory) {
+    const auto device = inspect_storage(directory).device;
+    return device ? disk_users::backing_disk(*device) : "";
 }
 
 // One campaign under way.
@@ -267,14 +275,21 @@ class Run {
 
     // A user that was seen once may only be restarting later.
     void look_for_disk_user(const GateInfo& info) {
-        if (info.loads_disk == nullptr || !info.loads_disk(options_)) return;
+        const bool loads = info.loads_disk != nullptr && info.loads_disk(options_);
+        // The trace of a gate that times a loop device cannot see the users of its backing disk.
+        const bool times_loop = role_of(info.id).kind == GateRole::Kind::latency &&
+                                !backing_disk_.empty() && !is_trial(options_);
+        if (!loads && !times_loop) return;
         if (options_.bulk_io == BulkIo::force) return;
         const fs::path& named = config_.options.directory;
         if (options_.disk_user.empty()) look_at(info, named.empty() ? config_.hosts : named);
         const std::string& snapshots = options_.profile.snapshot_directory;
-        const bool busy = !options_.disk_user.empty() && !options_.disk_rests;
-        if (role_of(info.id).kind == GateRole::Kind::snapshot && !snapshots.empty() && !busy)
+        if (role_of(info.id).kind == GateRole::Kind::snapshot && !snapshots.empty() && !disk_busy())
             look_at(info, snapshots);
+    }
+
+    [[nodiscard]] bool disk_busy() const {
+        return !options_.disk_user.empty() && !options_.disk_rests;
     }
 
     void look_at(const GateInfo& info, const fs::path& directory) {
@@ -312,6 +327,8 @@ class Run {
             is_grey(control.report.verdict) && !control.report.measurements.empty();
         if (!controlled && !inconclusive) return {};
         PROMTACT_TRY_ASSIGN(GateOutcome body, isolated(entry, false));
+        if (role_of(info.id).part == GateRole::Part::disk && !backing_disk_.empty() && disk_busy())
+            body.report.parameters.push_back({"backing_disk", backing_disk_});
         take(record, body.report);
         if (!controlled && record.verdict == Verdict::pass) {
             end(record, control.report.verdict, "negative control: " + control.report.reason);
@@ -326,6 +343,7 @@ class Run {
     WorkPlace& place_;
     Origin origin_ = local_origin(place_.path);
     std::string disk_ = disk_fingerprint(collect_storage_facts(place_.path));
+    std::string backing_disk_ = backing_disk_of(place_.path);
     GateOptions options_{};
     std::vector<GateRecord> verdicts_{};
     std::size_t done_ = 0;

@@ -155,8 +155,7 @@ std::vector<Candidate> candidates_of(std::span<const Finding> findings, const Pr
             add_measured(finding, profile, all);
         if (finding.role.kind == GateRole::Kind::device_latency && finding.record)
             add_device(finding, profile, all);
-        if (finding.role.kind == GateRole::Kind::snapshot && finding.record)
-            blame_backing_disk(finding, all);
+        if (finding.record) blame_backing_disk(finding, all);
         add_signs(finding, all);
     }
     return all;

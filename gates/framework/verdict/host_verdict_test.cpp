@@ -200,6 +200,12 @@ TEST(HostVerdict, ALoopDeviceOnABusyDiskIsNotCalledSlow) {
     run.records[2].parameters.push_back({"backing_disk", std::string("sda")});
     EXPECT_EQ(judge_run(run).summary.answer, Fitness::unknown);
     EXPECT_THAT(host_verdict(run).headline(), HasSubstr("repeat it when the host is idle"));
+
+    RunOutcome alone = run_with(20 * ms, {});
+    alone.records[1].parameters = traced.parameters;
+    EXPECT_EQ(judge_run(alone).summary.answer, Fitness::no);
+    alone.records[1].parameters.push_back({"backing_disk", std::string("sda")});
+    EXPECT_EQ(judge_run(alone).summary.answer, Fitness::unknown);
 }
 
 TEST(HostVerdict, AWaiverCoversOnlyItsCheckAndNoLostData) {
