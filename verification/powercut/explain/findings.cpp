@@ -122,7 +122,9 @@ Finding describe(const FailingState& failing, crash_model::Cause cause) {
         .stuck = failing.outcome.stuck(),
         .after_restart = failing.check == Check::restart,
         .run = scenario.run,
-        .acknowledged = count_lines(scenario.lines(cause.crash.point))};
+        .acknowledged = count_lines(scenario.lines(cause.crash.point)),
+        .command = name_of(failing.outcome.role),
+        .output_shortened = failing.outcome.output_shortened};
     // The crash is the earliest that fails, so all was well until that acknowledgement.
     const bool at_line = cause.witness != crash_model::never &&
                          model.op(cause.witness).call == crash_model::Call::acknowledge;

@@ -254,9 +254,12 @@ LogTail tail_of(const std::filesystem::path& log, std::size_t lines_max) {
     return {first_errors(start).append(text.substr(from)), true};
 }
 
+std::string LogTail::with_remark() const {
+    return (shortened ? "(earlier lines are omitted)\n" : "") + text;
+}
+
 std::string last_lines(const std::filesystem::path& log, std::size_t lines_max) {
-    const LogTail tail = tail_of(log, lines_max);
-    return (tail.shortened ? "(earlier lines are omitted)\n" : "") + tail.text;
+    return tail_of(log, lines_max).with_remark();
 }
 
 std::string quoted_output(std::string_view output) {

@@ -94,11 +94,15 @@ Result<PreparedCommand> prepare_command(
 struct LogTail {
     std::string text{};
     bool shortened = false;
+
+    /// Returns the text, after a remark if it is not the whole log.
+    [[nodiscard]] std::string with_remark() const;
 };
+constexpr std::size_t tail_lines = 12;
 /// The last lines, after the first few of the omitted ones that sound like errors.
 LogTail tail_of(const std::filesystem::path& log, std::size_t lines_max);
 /// The end of a log, after a remark if that is not all of it.
-std::string last_lines(const std::filesystem::path& log, std::size_t lines_max = 12);
+std::string last_lines(const std::filesystem::path& log, std::size_t lines_max = tail_lines);
 /// Each line behind a bar.
 std::string quoted_output(std::string_view output);
 void replace_all(std::string& text, std::string_view name, const std::string& value);

@@ -395,8 +395,10 @@ void write_search(JsonWriter& json, const Report& report) {
     json.field("run", first.run);
     json.field("fs", "posix");
     json.field("acknowledged", first.acknowledged);
-    json.field("output", first.output);
+    json.field("command", first.command);
     json.field_bool("checked", !first.after_restart);
+    json.field("output", first.output);
+    json.field_bool("output_shortened", first.output_shortened);
     if (!first.directory.empty()) {
         json.field("directory", first.directory.string());
         json.field("recheck", replay_command(first.directory));

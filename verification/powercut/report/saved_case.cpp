@@ -166,7 +166,7 @@ Result<SavedCase> read_case(const std::filesystem::path& directory) {
         return value != nullptr && value->kind == JsonKind::integer && value->integer == 0;
     };
     saved.was_cut = !is_zero("cut");
-    if (failure->find("command") != nullptr) // on a real file system
+    if (const JsonValue* kind = failure->find("fs"); kind != nullptr && kind->text != "posix")
         saved.hazard = saved.was_cut ? Hazard::power_cut : Hazard::kill;
     if (const JsonValue* causes = report.find("causes");
         causes != nullptr && !causes->children.empty()) {

@@ -49,6 +49,15 @@ class Defaults(PowercutCase):
         run("fail", "d/f", "--survives", "posix")
         run("fail", "d/f", "--fs", "posix")
 
+    def test_a_failure_on_the_crash_model_names_its_command_as_one_on_a_disk_does(self):
+        for lines, shortened in ((1, False), (50, True)):
+            failure = self.powercut(
+                "fail", *FEW, "--writer", "for k in {run}a {run}b; do :>{data}/$k; echo $k; done",
+                "--checker", f"seq {lines}; while read k; do [ -e {{data}}/$k ] || exit 1; done"
+            )["failure"]
+            self.assertEqual([failure[key] for key in ("fs", "command", "output_shortened")],
+                             ["posix", "checker", shortened])
+
     def test_a_checker_may_need_the_setups_files_outside_but_not_the_writers(self):
         def run(verdict, recorder, needs):
             return self.powercut(

@@ -133,7 +133,7 @@ Result<Outcome> Executor::run(Role role, std::uint64_t run, std::string_view lin
     if (!outcome.code) note_hang(outcome);
     if (outcome.code == 0 && role == Role::checker)
         slowest_ = std::max<std::chrono::nanoseconds>(slowest_, backend_->now() - began);
-    if (outcome.failed()) outcome.output = last_lines(log(role));
+    if (outcome.failed()) outcome.read_output(log(role));
     return outcome;
 }
 
@@ -195,7 +195,7 @@ Result<Outcome> Executor::write(
     note_wait(reaction, silent);
     if (!outcome.code && status.lines == start.lines && status.fault_fired == start.fault_fired)
         note_hang(outcome);
-    outcome.output = last_lines(log(Role::writer));
+    outcome.read_output(log(Role::writer));
     return outcome;
 }
 

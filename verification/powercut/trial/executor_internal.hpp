@@ -18,6 +18,7 @@
 #include <promtact/sandbox/machine.hpp>
 
 #include "backend/backend_internal.hpp"
+#include "machine/commands_internal.hpp"
 
 namespace promtact::powercut {
 
@@ -29,7 +30,13 @@ struct Outcome {
     Role role = Role::checker;
     std::set<std::string> damaged{}; // the files that the built-in check rejects
     bool hasty = false; // it is stuck only by Executor::first_limit, and may have been slow
+    bool output_shortened = false;
 
+    void read_output(const std::filesystem::path& log) {
+        const LogTail tail = tail_of(log, tail_lines);
+        output = tail.with_remark();
+        output_shortened = tail.shortened;
+    }
     [[nodiscard]] bool failed() const noexcept { return !symptom.empty(); }
     [[nodiscard]] bool stuck() const noexcept { return failed() && !code; }
 };

@@ -156,6 +156,8 @@ struct Finding {
     std::set<Hazard> hazards{};         // that show it; it belongs to the first
     bool confirmed_by_program = false;  // it ran into the error on a real file system
     bool self_inflicted = false; // the program did the harm after a failed call, with nothing lost
+    std::string command{};       // the one that failed, as in Failure::command
+    bool output_shortened = false; // that command had printed more before `output`
 };
 
 } // namespace promtact::powercut
