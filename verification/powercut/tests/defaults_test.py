@@ -58,6 +58,15 @@ class Defaults(PowercutCase):
             self.assertEqual([failure[key] for key in ("fs", "command", "output_shortened")],
                              ["posix", "checker", shortened])
 
+    def test_a_short_append_across_a_page_boundary_ends(self):
+        report = self.powercut(
+            "pass", "--confirm", "none", "--cuts", "1", "--cuts-per-disk", "1",
+            "--setup", ":>{data}/f; sync -f {data}",
+            "--checker", "[ $(wc -c <{data}/f) -ge $((3000 * $(wc -l))) ]",
+            "--writer", "set -e; for n in 1 2 3; do printf %3000s $n; sync {data}/f; echo $n >&3; "
+            "done 3>&1 >>{data}/f")
+        self.assertGreater(report["states"]["errors_injected"], 0)
+
     def test_a_checker_may_need_the_setups_files_outside_but_not_the_writers(self):
         def run(verdict, recorder, needs):
             return self.powercut(

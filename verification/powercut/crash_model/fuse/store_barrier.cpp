@@ -49,8 +49,11 @@ bool may_wait(std::string_view request, const std::set<Inode>& mapped) {
 }
 
 std::uint64_t cached_bytes(const UniqueFd& file, const StoreBarrier::CacheQuestion& write) {
-    struct stat status {};
-    if (::fstat(file.get(), &status) != 0 || status.st_ino != write.inode) return 0;
+    // To refresh the attributes, a kernel may wait for the write, which waits for this answer.
+    struct statx status {};
+    if (::statx(file.get(), "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_INO, &status) != 0 ||
+        status.stx_ino != write.inode)
+        return 0;
     const auto page = static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE));
     const std::uint64_t before = write.offset % page;
     const std::uint64_t length = before + write.length;
