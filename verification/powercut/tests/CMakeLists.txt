@@ -33,6 +33,7 @@ promtact_script_test(PowercutHazards.Command KERNEL TIMEOUT 900 LABELS kernel po
   COMMAND python3 -B verification/powercut/tests/hazards_test.py "$<TARGET_FILE:promtact>")
 promtact_script_test(PowercutSource.Command KERNEL TIMEOUT 900 LABELS kernel powercut
   SAMPLE Source.test_c
+         Source.test_a_sanitizer_changes_neither_the_source_nor_the_entry
   COMMAND python3 -B verification/powercut/tests/source_test.py "$<TARGET_FILE:promtact>")
 promtact_script_test(PowercutScriptLines.Command KERNEL TIMEOUT 900 LABELS kernel powercut
   COMMAND python3 -B verification/powercut/tests/script_lines_test.py "$<TARGET_FILE:promtact>")

@@ -38,11 +38,19 @@ std::optional<CallSite> call_site(const StackFrame& frame) {
     return std::nullopt;
 }
 
-// What the code after `mov %rsp,%rbp` subtracts from rsp.
-std::uint64_t local_bytes(std::string_view code) {
+// Whether the code starts with a push of rbx, or of one of r12 to r15.
+bool pushes_saved_register(std::string_view code) {
+    return code[0] == '\x53' || (code[0] == '\x41' && (code[1] & 0xfc) == 0x54);
+}
+
+// The size of a frame, from the code after `mov %rsp,%rbp`. The saved registers add to it only if
+// they are pushed, because GCC 16 may instead move them into the space that it has subtracted.
+std::uint64_t frame_bytes_of(std::string_view code, std::uint64_t saved_bytes) {
+    constexpr std::uint64_t linkage = 16; // the return address and rbp
     constexpr std::uint64_t probe = 4096; // stack clash protection takes one page at a time
-    std::uint64_t bytes = 0;
+    std::uint64_t bytes = linkage;
     for (; code.size() >= 8; code.remove_prefix(1)) {
+        if (bytes == linkage && pushes_saved_register(code)) bytes = saved_bytes;
         if (code.starts_with("\x48\x83\xec")) return bytes + immediate<std::int8_t>(code, 3);
         if (code.starts_with("\x48\x83\xc4\x80")) return bytes + 128;
         // gcc and LLVM put the end of a loop of probes into r11.
@@ -75,7 +83,8 @@ std::optional<Prologue> prologue_of(const StackFrame& frame, const FrameRule& ru
         const auto first = frame.binary->rule(earlier->begin - 1);
         if (!first) break;
         const std::size_t size = std::min(prologue_bytes_max, frame.address - body + 4);
-        const std::uint64_t bytes = rule.saved_bytes + local_bytes(frame.binary->code(body, size));
+        const std::uint64_t bytes =
+            frame_bytes_of(frame.binary->code(body, size), rule.saved_bytes);
         return Prologue{first->begin, bytes};
     }
     return std::nullopt;
