@@ -31,6 +31,16 @@ std::uint64_t bytes_of(std::span<const Round> rounds) {
     return written;
 }
 
+// The read follows the write, so it alone shows the rate that is left when burst credit ends late
+// in a round. True if that rate is new, and too low for a safe snapshot.
+bool just_slowed(std::span<const Round> rounds, const Profile& profile) {
+    if (rounds.size() < 2) return false;
+    const Bandwidth before = bandwidth(rounds.last(2).first(1));
+    const Bandwidth last = bandwidth(rounds.last(1));
+    return last.read > 0 && last.read < std::min(last.write, before.read) / 2 &&
+           safe_bytes_at(last.read, profile) < profile.snapshot_bytes;
+}
+
 // Queued work cannot be recalled, so a size doubles only if twice its time is within the limit. It
 // halves near the limit, because the sync that waits behind it needs time too.
 std::uint64_t adapted(std::uint64_t bytes, std::uint64_t took_ns, std::uint64_t limit_ns) {
@@ -63,8 +73,9 @@ std::optional<Load> next_full_load(
     const std::uint64_t written = bytes_of(earlier);
     const std::uint64_t owed = bytes_min - std::min(bytes_min, written);
     Load load;
-    if (next >= sizes.size()) {
-        if (!earlier.back().load.keeps_file) return std::nullopt;
+    if (next >= sizes.size() && !earlier.back().load.keeps_file) {
+        if (owed > 0) load.bytes = round_bytes(sizes.back(), room.free_bytes, earlier);
+    } else if (next >= sizes.size()) {
         load = {
             .bytes = std::min(owed, earlier.back().bytes), .keeps_file = true, .overwrites = true};
     } else {
@@ -149,10 +160,14 @@ std::optional<Load> load_after(
     const Room& room) {
     const bool in_time =
         elapsed <= std::min<std::chrono::nanoseconds>(2 * options.duration, total_time);
-    const std::uint64_t bytes_min = in_time ? bulk_bytes_min(options) : 0;
+    std::uint64_t bytes_min = in_time ? bulk_bytes_min(options) : 0;
+    const std::uint64_t written = bytes_of(earlier);
+    const std::uint64_t with_another = written + options.profile.snapshot_bytes;
+    // This round is owed however late it is, because the slowdown itself uses up the time.
+    if (just_slowed(earlier, options.profile) && with_another <= bulk_bytes_max(options))
+        bytes_min = std::max(bytes_min, with_another);
     if (options.disk_user.empty() || is_trial(options))
         return next_full_load(earlier, elapsed, options, bytes_min, room);
-    const std::uint64_t written = bytes_of(earlier);
     if (elapsed > growth_time && written >= bytes_min) return std::nullopt;
     const std::vector<std::uint64_t> sizes = snapshot_sizes(options);
     const std::uint64_t total =

@@ -29,15 +29,29 @@ struct Disk {
     bool short_queue = false;             // a sync need not wait for the whole snapshot
     std::uint64_t pause_mib = UINT64_MAX; // it stops for 1.5 s once a run has written this much
     bool stalls_stream = false;
+    std::uint64_t credit_mib = UINT64_MAX; // it moves 30 MB/s after writing and reading this much
+    std::uint64_t read_factor = 1;         // a read takes this many times as long as a write
+
+    [[nodiscard]] std::uint64_t ns_for(std::uint64_t moved_mib, std::uint64_t mib) const {
+        const std::uint64_t fast = std::min(mib, credit_mib - std::min(credit_mib, moved_mib));
+        return fast * ns_per_mib + (mib - fast) * 35 * ms;
+    }
 };
 const Disk healthy{"healthy"};
 
 Round take(const Disk& disk, const Load& load, std::uint64_t written) {
     const std::uint64_t mib = load.bytes / mebibyte;
-    const std::uint64_t ns = mib * disk.ns_per_mib;
-    Round round{.bytes = load.bytes, .took_ns = {ns, 0, ns, 500 * ms}, .load = load};
+    const std::uint64_t moved_mib = 2 * written / mebibyte;
+    const std::uint64_t ns = disk.ns_for(moved_mib, mib);
+    Round round{.bytes = load.bytes, .took_ns = {ns, 0, 0, 500 * ms}, .load = load};
+    round.unread_bytes = load.bytes;
+    for (std::uint64_t at = 0; at < mib && round.took_ns[reading] < load.phase_ns_max; ++at) {
+        round.took_ns[reading] += disk.read_factor * disk.ns_for(moved_mib + mib + at, 1);
+        round.unread_bytes -= mebibyte;
+    }
     round.slowest.took_ns = load.streamed() || disk.short_queue ? 20 * ms : ns;
-    round.pieces = {{load.bytes, ns}};
+    for (std::uint64_t piece = 0; piece < mib; ++piece)
+        round.pieces.push_back({mebibyte, disk.ns_for(moved_mib + piece, 1)});
     round.log_ns[deleting].record(ms / 100);
     if (load.streamed() && disk.stalls_stream && mib > 4) {
         round.slowest.took_ns = 300 * ms;
@@ -73,8 +87,9 @@ GateReport snapshots_on(const Disk& disk, GateOptions options) {
     EXPECT_LE(written, bulk_bytes_max(options));
     EXPECT_LE(elapsed, seconds{60});
     const bool stream = rounds.back().load.streamed();
+    const std::uint64_t files = disk.credit_mib == UINT64_MAX ? 3 : 4;
     EXPECT_LE(
-        allocated, stream ? profile.snapshot_bytes : 16 * mebibyte + 3 * profile.snapshot_bytes);
+        allocated, (stream ? 0 : 16 * mebibyte) + (stream ? 1 : files) * profile.snapshot_bytes);
     return report_of(rounds, options.disk_user, profile, {});
 }
 
@@ -162,6 +177,32 @@ TEST(Reruns, SmallerSnapshotsWriteTheSameTotal) {
                 disk, options_of("--snapshot-size " + std::to_string(mib) + "MiB", shared));
             EXPECT_EQ(recorded_scalar(record, "bytes_written"), 784 * mebibyte) << mib << " MiB";
             EXPECT_LE(recorded_checks(record.parameters).front().result, CheckResult::warning);
+        }
+    }
+}
+
+// A run moves over 1,500 MiB, so each of these disks slows down while the gate still times it.
+TEST(Reruns, BurstCreditThatEndsDuringTheRunNeverPasses) {
+    for (std::uint64_t mib = 0; mib <= 1500; mib += 10) {
+        for (const bool shared : {true, false}) {
+            const Disk disk{.name = "bursting", .credit_mib = mib, .read_factor = 1 + mib / 10 % 3};
+            const GateRecord record = result_of(disk, options_of("", shared));
+            EXPECT_THAT(
+                recorded_checks(record.parameters).front().result,
+                ::testing::AnyOf(CheckResult::fail, CheckResult::unknown))
+                << mib << " MiB, shared: " << shared;
+        }
+    }
+}
+
+TEST(Reruns, SteadilySlowReadsPassWithoutAnotherSnapshot) {
+    for (const std::uint64_t factor : {1U, 2U, 4U, 30U, 90U}) {
+        for (const bool shared : {true, false}) {
+            const GateRecord record =
+                result_of({.name = "slow reads", .read_factor = factor}, options_of("", shared));
+            EXPECT_EQ(recorded_checks(record.parameters).front().result, CheckResult::pass)
+                << factor << " times, shared: " << shared;
+            EXPECT_LE(recorded_scalar(record, "bytes_written"), 784 * mebibyte);
         }
     }
 }

@@ -73,7 +73,7 @@ class Disks(Modelled):
         data = self.machine.data
         before = shutil.disk_usage(data).used
         gates = self.machine.start_gates("run", "disk_at_work", "--bulk-io", "force")
-        self.assertIn("will write up to 784 MiB, 256 MiB at a time", gates.stderr.readline())
+        self.assertIn("will write up to 1040 MiB, 256 MiB at a time", gates.stderr.readline())
         self.assertTrue(eventually(lambda: shutil.disk_usage(data).used > before + (8 << 20)))
         gates.terminate()
         self.assertEqual(gates.wait(), 128 + signal.SIGTERM)

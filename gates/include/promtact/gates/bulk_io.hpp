@@ -41,10 +41,11 @@ inline std::uint64_t bulk_bytes_min(const GateOptions& options) {
     return smaller ? snapshot_bytes / 16 + 3 * snapshot_bytes : 0;
 }
 
-/// No run writes more.
+/// No run writes more. It includes one more snapshot for a disk that slows down at the end.
 inline std::uint64_t bulk_bytes_max(const GateOptions& options) {
     const std::vector<std::uint64_t> sizes = snapshot_sizes(options);
-    return std::max(std::reduce(sizes.begin(), sizes.end()), bulk_bytes_min(options));
+    const std::uint64_t extra = is_trial(options) ? 0 : sizes.back();
+    return std::max(std::reduce(sizes.begin(), sizes.end()), bulk_bytes_min(options)) + extra;
 }
 
 } // namespace promtact::gates
