@@ -135,11 +135,17 @@ build: ## build everything with the tests, into build/dev (PRESET=name, TARGET=n
 clean: ## remove build trees and archives; results/ is never touched
 	@rm -rf build dist
 
+# The kernel would write these files back while a gate times the disk. Syncing the whole filesystem
+# instead could stall a database on it.
+FLUSH_BUILD = find build/release -type f -size +100k -exec sync {} +
+
 binary:
 	@$(MAKE) --no-print-directory build PRESET=release TARGET=promtact
+	@$(FLUSH_BUILD)
 
 host-binary:
 	@$(MAKE) --no-print-directory build PRESET=release TARGET=promtact_host
+	@$(FLUSH_BUILD)
 
 portable-binary:
 	@$(MAKE) --no-print-directory build PRESET=release TARGET=promtact_portable

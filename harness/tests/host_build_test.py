@@ -68,6 +68,12 @@ class HostBuild(unittest.TestCase):
             self.assertRegex(plan(*variables),
                              r"(?s)TARGET=promtact_host\n.*tools/build/run_gates.sh ")
 
+    def test_make_flushes_the_build_before_a_gate_times_the_disk(self):
+        for variable in ("HOST_ONLY=0", "HOST_ONLY=1", "GATE=disk_at_work"):
+            plan = output("env", "-i", "PATH=/usr/bin:/bin", "make", "-n", "MAKE=echo", "gates",
+                          variable)
+            self.assertRegex(plan, r"(?s)TARGET=.*\nfind build/release .* -exec sync .* gates run ")
+
     def test_make_records_only_the_host_and_replaces_one_on_request(self):
         make = ["env", "-i", "PATH=/usr/bin:/bin", "make", "-n", "MAKE=echo", "evidence-update"]
         self.assertNotRegex(output(*make, "HOST_ONLY=0"), "--host-only|--replace")
