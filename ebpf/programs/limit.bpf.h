@@ -61,10 +61,9 @@ static __always_inline long set_ip_end(struct __sk_buff* skb, __u32 before, __u3
         skb, ETH_HLEN + offsetof(struct iphdr, check), bpf_htons(before - ETH_HLEN), length, 2);
 }
 
-/* Makes the segment end at the offset `end`, with a FIN. */
+/* Makes the segment end at the offset `end`, with the flags of `tcp`. */
 static __always_inline long
 shorten(struct __sk_buff* skb, struct packet* packet, struct tcphdr* tcp, __u32 end) {
-    tcp->fin = 1;
     tcp->check = 0;
     if (set_ip_end(skb, packet->end, end)) return -1;
     if (bpf_skb_store_bytes(skb, packet->transport, tcp, sizeof *tcp, 0)) return -1;
@@ -115,6 +114,7 @@ __noinline int apply_limit(struct __sk_buff* skb, __u64 rule_seed, __u32 port, _
     if (length < room || (length == 0 && !tcp.fin)) return LIMIT_PASS;
     if (room < 0) return LIMIT_DROP;
     limit->reached = 1;
+    tcp.fin = 1;
     return shorten(skb, &packet, &tcp, payload + room) ? LIMIT_FAILED : LIMIT_SHORTENED;
 }
 

@@ -278,11 +278,10 @@ static __always_inline long swap_fields(struct __sk_buff* skb, __u32 offset, __u
            bpf_skb_store_bytes(skb, offset + size, both, size, 0);
 }
 
-/* A reset is accepted only if it acknowledges the SYN, which counts as one byte. */
-static __always_inline long count_syn(struct __sk_buff* skb, __u32 tcp) {
+static __always_inline long advance_sequence(struct __sk_buff* skb, __u32 tcp, __u32 bytes) {
     __u32 before = 0;
     if (bpf_skb_load_bytes(skb, tcp + TCP_SEQUENCE_OFFSET, &before, 4)) return -1;
-    const __u32 after = bpf_htonl(bpf_ntohl(before) + 1);
+    const __u32 after = bpf_htonl(bpf_ntohl(before) + bytes);
     return bpf_skb_store_bytes(skb, tcp + TCP_SEQUENCE_OFFSET, &after, 4, 0) ||
            bpf_l4_csum_replace(skb, tcp + TCP_CHECK_OFFSET, before, after, 4);
 }
@@ -298,7 +297,8 @@ __noinline int reset_both_ends(struct __sk_buff* skb, __u32 from, __u32 to) {
     const __u32 tcp = packet.transport;
     __u16 before = 0; /* the header length and the flags */
     if (bpf_skb_load_bytes(skb, tcp + TCP_FLAGS_OFFSET - 1, &before, 2)) return 0;
-    if (before & bpf_htons(TCP_SYN) && count_syn(skb, tcp)) return 0;
+    /* A reset is accepted only if it acknowledges the SYN, which counts as one byte. */
+    if (before & bpf_htons(TCP_SYN) && advance_sequence(skb, tcp, 1)) return 0;
     const __u16 after = (before & bpf_htons(0xFF00)) | bpf_htons(TCP_RST | TCP_ACK);
     skb->mark = from;
     if (bpf_skb_store_bytes(skb, tcp + TCP_FLAGS_OFFSET - 1, &after, 2, 0) ||
@@ -314,7 +314,26 @@ __noinline int reset_both_ends(struct __sk_buff* skb, __u32 from, __u32 to) {
            !swap_fields(skb, tcp + TCP_SEQUENCE_OFFSET, 4);
 }
 
-static __always_inline int reset(struct __sk_buff* skb, __u64 rules, __u32 from, __u32 to) {
+/*
+ * For half of the values of `choice`, sends a part of the payload on, so that the connection ends
+ * inside even a short message. The segment then follows that part. Returns whether it is intact.
+ */
+__noinline int deliver_part(struct __sk_buff* skb, __u64 choice, __u32 from) {
+    struct packet packet = {};
+    struct tcphdr tcp = {};
+    pull_headers(skb);
+    parse((void*)(long)skb->data, (void*)(long)skb->data_end, &packet);
+    if (bpf_skb_load_bytes(skb, packet.transport, &tcp, sizeof tcp)) return 0;
+    const __u32 payload = packet.transport + tcp.doff * 4;
+    if (choice & 1 || packet.end < payload + 2) return 1;
+    const __u32 bytes = 1 + (choice >> 1) % (packet.end - payload - 1);
+    return !shorten(skb, &packet, &tcp, payload + bytes) && copy_to_port(skb, from) >= 0 &&
+           !advance_sequence(skb, packet.transport, bytes);
+}
+
+static __always_inline int
+reset(struct __sk_buff* skb, __u64 rules, __u64 index, __u32 from, __u32 to) {
+    const struct promtact_rule* rule = &table.rules[lowest_slot(rules)];
     const __u32 senders_port = skb->ingress_ifindex;
     /* A closed port also gets packets that no reset answers. */
     const int flags = tcp_flags(skb);
@@ -322,7 +341,8 @@ static __always_inline int reset(struct __sk_buff* skb, __u64 rules, __u32 from,
         count_fired(rules);
         return TC_ACT_SHOT;
     }
-    if (!reset_both_ends(skb, from, to)) {
+    if ((rule->splits && !deliver_part(skb, promtact_choose_at(rule->seed, index), from)) ||
+        !reset_both_ends(skb, from, to)) {
         __sync_fetch_and_add(&table.errors, 1);
         return TC_ACT_SHOT;
     }
@@ -378,7 +398,7 @@ int promtact_port(struct __sk_buff* skb) {
         if (verdict == LIMIT_DROP) return TC_ACT_SHOT;
         if (verdict == LIMIT_RESET) resets = limits;
     }
-    if (resets) return reset(skb, resets, from, to);
+    if (resets) return reset(skb, resets, index, from, to);
     struct promtact_relay_trailer trailer = {
         hits & KIND(RELAY), index, bpf_ktime_get_ns(), from, to};
     const __u64 damage = hits & KIND(CORRUPT);

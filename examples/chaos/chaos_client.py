@@ -94,13 +94,18 @@ class Connection:
         return self.read(self.unread.index(b"\r\n") + 2)[:-2].decode()
 
 
-def serve(perform: Callable[[Json, float], Json], disconnect: Callable[[], None]) -> None:
-    """Answers requests with perform(request, deadline), whose reply is `ok` by default."""
+def serve(perform: Callable[[Json, float], Json], disconnect: Callable[[], None],
+          stores_pad: bool = False) -> None:
+    """Answers requests with perform(request, deadline), whose reply is `ok` by default.
+
+    With `stores_pad`, an update may have a `pad`, which perform() writes to the server with it.
+    """
+    opened = {"storesPad": True} if stores_pad else {}
     for line in sys.stdin:
         request = json.loads(line)
         deadline = time.monotonic() + request["timeoutMs"] / 1000
         try:
-            reply = {} if request["f"] == "open" else perform(request, deadline)
+            reply = opened if request["f"] == "open" else perform(request, deadline)
         except (Rejected, Uncertain, OSError) as error:
             disconnect()  # a late answer must not be taken for that of the next request
             no_effect = isinstance(error, Rejected) or request["f"] in QUERIES

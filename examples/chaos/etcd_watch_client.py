@@ -77,17 +77,18 @@ class EtcdLog:
         self.readers = Readers(lambda: EtcdWatch(options))
         self.padding = encode("x" * options.padding)
 
-    def append(self, values: list[int]) -> Json:
+    def append(self, values: list[int], pad: str) -> Json:
+        padding = encode(pad[:len(pad) // len(values)]) or self.padding
         keys = [{"key": encode(f"{PREFIX}{abs(value)}")} for value in values]
         if values[0] < 0:
             reply = self.etcd.post("kv/deleterange", keys[0])
             if not int(reply.get("deleted", 0)):
                 raise Uncertain("the key to delete was absent")
         elif len(values) == 1:
-            reply = self.etcd.post("kv/put", {**keys[0], "value": self.padding})
+            reply = self.etcd.post("kv/put", {**keys[0], "value": padding})
         else:
             reply = self.etcd.post("kv/txn", {"success": [
-                {"request_put": {**key, "value": self.padding}} for key in keys]})
+                {"request_put": {**key, "value": padding}} for key in keys]})
         return {"value": reply["header"]["revision"]}
 
     def perform(self, request: Json, deadline: float) -> Json:
@@ -96,7 +97,7 @@ class EtcdLog:
         self.etcd.connection.timeout = request["timeoutMs"] / 1000
         try:
             if request["f"] == "append":
-                return self.append(request["value"])
+                return self.append(request["value"], request.get("pad", ""))
             if request["f"] == "end":
                 reply = self.etcd.post("kv/range", {"key": encode(PREFIX)})
                 return {"value": reply["header"]["revision"]}
@@ -118,7 +119,7 @@ def main() -> None:
                         help="the same, and also report those before the start of a watch")
     parser.add_argument("--padding", type=int, default=0, metavar="BYTES", help="of each value")
     log = EtcdLog(parser.parse_args())
-    serve(log.perform, log.etcd.connection.close)
+    serve(log.perform, log.etcd.connection.close, stores_pad=True)
 
 
 if __name__ == "__main__":

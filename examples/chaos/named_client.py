@@ -206,6 +206,8 @@ class RedisServer(Server):
     def perform(self, request: Json, deadline: float) -> Json:
         if request["f"] == "status":
             return {"leader": self.ask("ROLE", deadline)[0] == "master"}
+        if "pad" in request:
+            self.ask("SET pad " + request["pad"], deadline)
         result = self.ask(command_for(request), deadline)
         return {"value": result} if request["f"] == "read" else {}
 
@@ -340,7 +342,7 @@ def main() -> None:
     deployment = Deployment([kinds[arguments.name](one) for one in ports.items()],
                             [Sentinel(one) for one in sentinels])
     if arguments.node:
-        serve(deployment.perform, deployment.close)
+        serve(deployment.perform, deployment.close, stores_pad=True)
     else:
         deployment.set_up()
 

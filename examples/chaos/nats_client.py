@@ -46,9 +46,9 @@ class JetStream:
                     raise Uncertain(reply["error"]["description"])
                 return reply
 
-    def publish(self, name: str, deadline: float) -> int:
+    def publish(self, name: str, deadline: float, pad: str = "") -> int:
         """Returns the message's position in the stream."""
-        reply = self.request(f"{STREAM}.{name}", {}, deadline)
+        reply = self.request(f"{STREAM}.{name}", {"pad": pad} if pad else {}, deadline)
         if not reply.get("seq"):
             raise Uncertain("the reply is no acknowledgement")
         return int(reply["seq"])
@@ -74,7 +74,7 @@ class JetStream:
 
     def perform(self, request: Json, deadline: float) -> Json:
         if request["f"] == "add":
-            self.publish(request["value"], deadline)
+            self.publish(request["value"], deadline, request.get("pad", ""))
             return {}
         # A new leader answers before it has applied its log. This publish waits for that.
         names = self.names(self.publish("barrier", deadline), deadline)
@@ -108,7 +108,7 @@ def main() -> None:
     if arguments.create:
         stream.create(arguments.create)
     else:
-        serve(stream.perform, stream.connection.close)
+        serve(stream.perform, stream.connection.close, stores_pad=True)
 
 
 if __name__ == "__main__":

@@ -99,7 +99,8 @@ class NatsLog:
         if request["f"] == "append":
             if len(request["value"]) > 1:
                 sys.exit('a position of JetStream holds one message; leave "batch" at 1')
-            return {"value": self.stream.publish(request["value"][0], deadline)}
+            pad = request.get("pad", "")
+            return {"value": self.stream.publish(request["value"][0], deadline, pad)}
         if request["f"] == "end":  # the stream's state may be stale, but a publish cannot be
             return {"value": self.stream.publish(BARRIER, deadline)}
         if request["f"] == "compact":
@@ -115,7 +116,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("host")
     log = NatsLog(parser.parse_args().host)
-    serve(log.perform, log.stream.connection.close)
+    serve(log.perform, log.stream.connection.close, stores_pad=True)
 
 
 if __name__ == "__main__":

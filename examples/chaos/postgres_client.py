@@ -192,6 +192,8 @@ class Postgres:
             self.connect(deadline)
             self.query("BEGIN ISOLATION LEVEL " + self.isolation)
             try:
+                if "pad" in request:  # it goes into the WAL, and so needs no column
+                    self.query(f"SELECT pg_logical_emit_message(true, 'pad', '{request['pad']}')")
                 reply = self.body(request)
             except Rejected:
                 if self.connection.socket:
@@ -229,7 +231,7 @@ def main() -> None:
                         help="a pause before each statement, so that transactions overlap")
     arguments = parser.parse_args()
     postgres = Postgres(arguments.host, arguments.isolation, arguments.think_ms / 1000)
-    serve(postgres.perform, postgres.disconnect)
+    serve(postgres.perform, postgres.disconnect, stores_pad=True)
 
 
 if __name__ == "__main__":

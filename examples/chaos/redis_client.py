@@ -91,6 +91,8 @@ class Redis:
         self.deadline = deadline
         if request["f"] == "status":
             return {"leader": self.command(self.node, "ROLE")[0] == "master"}
+        if "pad" in request:
+            self.on_primary("SET pad " + request["pad"])
         result = self.on_primary(command_for(request))
         return {"value": result} if request["f"] == "read" else {}
 
@@ -119,7 +121,7 @@ def main() -> None:
                 return
             time.sleep(0.1)
         sys.exit("Sentinel is still discovering the cluster")
-    serve(redis.perform, redis.disconnect)
+    serve(redis.perform, redis.disconnect, stores_pad=True)
 
 
 if __name__ == "__main__":

@@ -23,9 +23,10 @@ promtact_library(chaos UNIT verification/chaos
     nodes/log_pipes.cpp nodes/node.cpp nodes/node_checks.cpp nodes/node_container.cpp nodes/node_orders.cpp
     nodes/node_programs.cpp nodes/nodes.cpp nodes/program_client.cpp nodes/readiness.cpp nodes/stall_watch.cpp
     nodes/worker_watch.cpp plan/actions_plan.cpp plan/client_plan.cpp plan/container_plan.cpp plan/cue.cpp
-    plan/details_plan.cpp plan/event_shapes.cpp plan/hosted_plan.cpp plan/json_tree.cpp plan/mixes.cpp
-    plan/network_plan.cpp plan/node_names.cpp plan/plan.cpp plan/procedures_plan.cpp plan/properties_plan.cpp
-    plan/roles.cpp plan/roles_plan.cpp plan/settings.cpp plan/timing_plan.cpp plan/workload_plan.cpp plan/zone.cpp
+    plan/details_plan.cpp plan/event_shapes.cpp plan/hosted_plan.cpp plan/json_tree.cpp plan/load_plan.cpp
+    plan/mixes.cpp plan/network_plan.cpp plan/node_names.cpp plan/plan.cpp plan/procedures_plan.cpp
+    plan/properties_plan.cpp plan/roles.cpp plan/roles_plan.cpp plan/settings.cpp plan/timing_plan.cpp
+    plan/workload_plan.cpp plan/zone.cpp
     records/crash_place.cpp records/exits.cpp records/log_record.cpp records/output.cpp records/output_directory.cpp
     records/request_command.cpp records/titles.cpp records/violations.cpp run.cpp run/checks.cpp
     run/cluster_control.cpp run/conclusion.cpp run/contact.cpp run/hosted_workload.cpp run/live_run.cpp
@@ -44,8 +45,9 @@ target_include_directories(promtact_chaos_network PUBLIC include "${PROJECT_SOUR
 promtact_test(chaos
   FILES plan/cue_test.cpp plan/plan_test.cpp plan/settings_test.cpp records/exits_test.cpp
     records/request_command_test.cpp deployment/deployment_test.cpp tracing/call_traps_test.cpp nodes/cpu_delay_test.cpp
-    faults/probe_files_test.cpp measure/lost_writes_test.cpp tests/log_workload_test.cpp tests/recovery_test.cpp
-    verdict/causes_test.cpp verdict/decide_test.cpp verdict/outage_test.cpp verdict/violations_test.cpp
+    faults/probe_files_test.cpp measure/lost_writes_test.cpp tests/log_workload_test.cpp tests/padding_test.cpp
+    tests/recovery_test.cpp verdict/causes_test.cpp verdict/decide_test.cpp verdict/outage_test.cpp
+    verdict/violations_test.cpp
   DEPENDS promtact::chaos promtact::engine promtact::scenario promtact::workload)
 promtact_test(chaos KIND kernel SLOW "ChaosExample|AtEachStep|IsStuck|IsNotStuck|MemoryLimit"
   FILES disks/node_disk_test.cpp tracing/wall_clock_test.cpp faults/client_links_test.cpp faults/network_test.cpp

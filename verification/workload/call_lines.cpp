@@ -7,6 +7,7 @@
 #include <promtact/base/text.hpp>
 #include <promtact/base/text/format.hpp>
 #include <promtact/workload/json_lines.hpp>
+#include <promtact/workload/padding.hpp>
 
 namespace promtact::workload {
 namespace {
@@ -166,10 +167,14 @@ history::Outcome read_call_outcome(ObjectReader& fields, Action action) {
 } // namespace
 
 std::string to_line(const Request& request, const Spec& spec, const Call& call) {
+    std::string arguments = arguments_of(spec, call);
+    if (call.pad_bytes > 0) {
+        const std::string pad = filler(std::to_string(call.record.begin_ns), call.pad_bytes);
+        arguments += R"("pad": ")" + pad + "\", ";
+    }
     return format_text(
         "{{\"id\": {}, \"workload\": \"{}\", \"f\": \"{}\", {}\"timeoutMs\": {}}}\n", request.id,
-        to_string(spec.type), to_string(call.action), arguments_of(spec, call),
-        request.timeout.count());
+        to_string(spec.type), to_string(call.action), arguments, request.timeout.count());
 }
 
 Result<void> parse_reply(std::string_view line, const Request& request, Type type, Call& call) {

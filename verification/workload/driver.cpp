@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <algorithm>
+#include <utility>
 
 #include <promtact/base/choice.hpp>
 #include <promtact/workload/driver.hpp>
@@ -278,6 +279,8 @@ Result<void> Driver::load(Worker& worker) {
     const Mix& mix = worker.mix;
     std::uint64_t answers = 0;
     std::uint64_t next_ns = mix.start_ns;
+    std::uint64_t in_burst = 0; // answers since the last pause
+    std::uint64_t burst_ns = 0; // when the first of them was sent
     for (Phase phase = phase_; phase != Phase::stopped; phase = phase_) {
         const std::uint64_t now = now_ns();
         if (phase == Phase::finishing && (answers >= mix.completed_min || has_given_up(worker)))
@@ -295,9 +298,14 @@ Result<void> Driver::load(Worker& worker) {
         }
         PROMTACT_TRY_ASSIGN(const std::uint64_t answered, perform_next(worker));
         if (withholding_ == 0) answers += answered;
-        // A dead node refuses at once, and must not fill the history with failures.
-        next_ns = now + (answered > 0 ? answered * mix.interval_ns
-                                      : std::max(mix.interval_ns, retry_pause_ns));
+        if (in_burst == 0) burst_ns = now;
+        in_burst += answered;
+        if (answered == 0) {
+            // A dead node refuses at once, and must not fill the history with failures.
+            next_ns = now + std::max(mix.interval_ns, retry_pause_ns);
+        } else if (in_burst >= mix.burst) {
+            next_ns = burst_ns + std::exchange(in_burst, 0) * mix.interval_ns;
+        }
     }
     return {};
 }
@@ -329,8 +337,10 @@ Result<bool> Driver::perform(Worker& worker, Operation operation) {
     PROMTACT_TRY(connection.client->prepare());
     operation.client = worker.id;
     operation.node = std::to_string(connection.node);
+    if (operation.value && phase_ == Phase::running && padding_.take(now_ns()) > 0)
+        padding_.add(*operation.value);
     operation.begin_ns = now_ns();
-    const Result<void> invoked = connection.client->invoke(operation);
+    const Result<void> invoked = padding_.invoke(*connection.client, operation);
     operation.end_ns = now_ns();
     // Recorded even if the client broke: its write may have taken effect.
     const Operation& recorded = worker.operations.emplace_back(std::move(operation));

@@ -40,6 +40,7 @@ Result<void> Driver::send(Worker& worker, Call call) {
     Call& sent = worker.calls.emplace_back(std::move(call));
     sent.record.client = worker.id;
     sent.record.node = std::to_string(connection.node);
+    if (sent.updates() && phase_ == Phase::running) sent.pad_bytes = padding_.take(now_ns());
     sent.record.begin_ns = now_ns();
     Result<void> invoked = connection.client->call(generator_->spec(), sent);
     sent.record.end_ns = now_ns();

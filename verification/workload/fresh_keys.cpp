@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// Keys that are written once, so that no later write can hide their loss.
+// Keys that are written once, so that no later write can hide their loss, and the trials at
+// startup of whether the store takes such keys and padded values.
 #include <algorithm>
 #include <chrono>
 #include <functional>
@@ -123,6 +124,36 @@ class KeyTrial {
     const std::function<bool()>& go_on_;
 };
 
+Result<void> attempt_padded(
+    const Padding& padding, const Connection& connection, history::Operation& operation,
+    const std::function<bool()>& go_on) {
+    if (!connection.client->prepare() || !padding.invoke(*connection.client, operation))
+        return Error{Errc::unsupported, 0, "the client broke"};
+    if (!go_on()) return Error{Errc::unsupported, 0, "a process exited"};
+    return {};
+}
+
+// A replica that lags for longer than this costs the run only its large values.
+Result<void> await_padded(
+    const Padding& padding, const Connection& connection, const std::string& value,
+    const std::function<bool()>& go_on) {
+    constexpr std::chrono::seconds patience{3};
+    constexpr std::chrono::milliseconds pause{50};
+    const auto deadline = std::chrono::steady_clock::now() + patience;
+    for (;; std::this_thread::sleep_for(pause)) {
+        history::Operation read{.key = "k0"};
+        PROMTACT_TRY(attempt_padded(padding, connection, read, go_on));
+        if (read.value == value) return {};
+        const bool damaged = read.value && read.value->size() != value.size();
+        if (!damaged && std::chrono::steady_clock::now() < deadline) continue;
+        return Error{
+            Errc::unsupported, 0,
+            "a read through node " + std::to_string(connection.node) +
+                (read.completed() ? " returned " + read.value.value_or("nothing")
+                                  : " failed: " + read.error)};
+    }
+}
+
 } // namespace
 
 bool is_fresh_key(std::string_view key) noexcept {
@@ -162,17 +193,67 @@ void Driver::record_trial_values(
         const Result<history::Operation> found = trial.read(workload_key(number));
         if (!found) return; // the workload will meet the same problem, and report it
         if (!found->value || !is_trial_value(*found->value)) continue;
-        // With an unknown outcome, the write does not count as one that the run has covered.
-        worker->operations.push_back(
-            {.client = worker->id,
-             .function = history::Function::write,
-             .outcome = history::Outcome::info,
-             .key = found->key,
-             .value = found->value,
-             .node = std::to_string(connection.node)});
-        const std::lock_guard lock(mutex_);
-        written_.try_emplace(found->key, 0);
+        record_trial_write(*worker, found->key, *found->value);
     }
+}
+
+// With an unknown outcome, the write does not count as one that the run has covered.
+void Driver::record_trial_write(Worker& worker, const std::string& key, const std::string& value) {
+    worker.operations.push_back(
+        {.client = worker.id,
+         .function = history::Function::write,
+         .outcome = history::Outcome::info,
+         .key = key,
+         .value = value,
+         .node = std::to_string(worker.connections[worker.turn].node)});
+    const std::lock_guard lock(mutex_);
+    written_.try_emplace(key, 0);
+}
+
+// Every store has the key k0. Some nodes may take no writes, so each has its turn.
+Result<std::string> Driver::write_padded_value(const std::function<bool()>& go_on) {
+    constexpr int rounds = 3; // the first writes of a new cluster may time out
+    std::uint32_t number = trial_keys;
+    std::string error;
+    for (int round = 0; round < rounds; ++round) {
+        for (Worker& worker : workers_) {
+            for (std::size_t turn = 0; turn < worker.connections.size(); ++turn) {
+                if (worker.mix.read_only || !take_served_turn(worker, turn)) break;
+                history::Operation write{
+                    .function = history::Function::write,
+                    .key = "k0",
+                    .value = trial_value(++number)};
+                padding_.add(*write.value);
+                record_trial_write(worker, write.key, *write.value);
+                PROMTACT_TRY(
+                    attempt_padded(padding_, worker.connections[worker.turn], write, go_on));
+                if (write.completed()) return *write.value;
+                error = write.error;
+            }
+        }
+    }
+    return Error{Errc::unsupported, 0, "no write succeeded" + (error.empty() ? "" : ": " + error)};
+}
+
+Result<void> Driver::try_padding(const std::function<bool()>& go_on) {
+    PROMTACT_ASSERT(phase_ == Phase::warming_up);
+    if (padding_.value_bytes() == 0 || workers_.empty()) return {};
+    if (generator_) {
+        const auto stores = [](const Connection& one) { return one.client->stores_pad(); };
+        for (const Worker& worker : workers_) {
+            if (!worker.mix.read_only && std::ranges::none_of(worker.connections, stores))
+                return Error{Errc::unsupported, 0, R"(the client does not say "storesPad")"};
+        }
+        return {};
+    }
+    PROMTACT_TRY_ASSIGN(const std::string value, write_padded_value(go_on));
+    for (Worker& worker : workers_) {
+        for (std::size_t turn = 0; turn < worker.connections.size(); ++turn) {
+            if (!take_served_turn(worker, turn)) break;
+            PROMTACT_TRY(await_padded(padding_, worker.connections[worker.turn], value, go_on));
+        }
+    }
+    return {};
 }
 
 // Follows an operation that was answered. Returns how many more it got answered.

@@ -59,6 +59,9 @@ Result<Reply> parse_reply(std::string_view line, const Request& request) {
         if (const JsonValue* error = fields.any("error")) reply.error = error->text.substr(0, 200);
     } else if (request.function == "read") {
         reply.value = read_value(fields);
+    } else if (request.function == "open") {
+        const JsonValue* pad = fields.any("storesPad");
+        reply.stores_pad = pad != nullptr && pad->truth;
     } else if (request.function == "status" && fields.require_bool("leader")) {
         reply.leader_term = fields.optional_u64("term").value_or(0);
     }

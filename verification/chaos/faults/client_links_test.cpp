@@ -2,7 +2,10 @@
 // Copyright the Promtact authors
 //
 // Faults on the clients' links, and TCP resets, as ordinary sockets see them.
+#include <algorithm>
 #include <array>
+#include <set>
+#include <string>
 
 #include <poll.h>
 #include <sys/socket.h>
@@ -162,6 +165,27 @@ TEST_F(ChaosClientLinks, AResetReachesBothEndsOfItsConnectionsOnly) {
         EXPECT_GE(network->fired(last), 1U);
     }
     EXPECT_EQ(arrivals(R"({"type": "reset", "probability": 1000000})", 1, 2, 10), 10U);
+}
+
+TEST_F(ChaosClientLinks, AResetBetweenNodesCanComeInsideAShortMessage) {
+    const std::string message = "0123456789";
+    std::set<std::string> arrived;
+    for (int round = 0; round < 40; ++round) {
+        heal();
+        const std::array ends = connection(1, 2);
+        inject(R"({"type": "reset", "probability": 999999, "from": 1})");
+        ASSERT_EQ(::send(ends[0].get(), message.data(), message.size(), 0), std::ssize(message));
+        EXPECT_EQ(receive(ends[0]), ECONNRESET);
+        pollfd closed{ends[1].get(), POLLRDHUP, 0};
+        ASSERT_EQ(::poll(&closed, 1, 30'000), 1);
+        std::string part = message;
+        const ssize_t got = ::recv(ends[1].get(), part.data(), part.size(), 0);
+        part.resize(static_cast<std::size_t>(std::max<ssize_t>(got, 0)));
+        EXPECT_TRUE(message.starts_with(part) && part != message) << part;
+        arrived.insert(part);
+    }
+    EXPECT_TRUE(arrived.contains(""));
+    EXPECT_GT(arrived.size(), 3U);
 }
 
 } // namespace client_links_test

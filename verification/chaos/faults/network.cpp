@@ -215,6 +215,11 @@ const netns::Fabric& Network::fabric() const noexcept {
 
 void Network::start(std::uint32_t id, const Fault& fault) {
     auto [slot, rule] = state_->add_rule(*this, id, fault);
+    // A reset of every segment lets nothing through, and clients have faults of their own for this.
+    rule.splits =
+        rule.kind == PROMTACT_RULE_RESET && rule.ppm < Ppm::one && !scenario::names_clients(fault)
+            ? 1
+            : 0;
     state_->program->prepare(slot, rule);
 }
 

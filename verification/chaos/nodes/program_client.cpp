@@ -2,10 +2,13 @@
 // Copyright the Promtact authors
 #include <algorithm>
 #include <array>
+#include <cerrno>
 
 #include <fcntl.h>
 #include <poll.h>
 #include <unistd.h>
+
+#include <climits>
 
 #include <promtact/base/durations.hpp>
 #include <promtact/base/os/pipe.hpp>
@@ -60,6 +63,7 @@ class ProgramClient final : public workload::Client {
         starting_.emplace(fabric_);
         PROMTACT_TRY_ASSIGN(const auto reply, call("open", nullptr, cluster_.ready_timeout));
         starting_.reset();
+        stores_pad_ = reply.stores_pad;
         if (reply.outcome == history::Outcome::ok || lost_power_) return {};
         if (sandbox_) return broken("refused \"open\": " + reply.error);
         return broken(
@@ -96,6 +100,7 @@ class ProgramClient final : public workload::Client {
     }
 
     [[nodiscard]] bool is_follower() const override { return follows_ && !cluster_.named_client; }
+    [[nodiscard]] bool stores_pad() const override { return stores_pad_; }
 
   private:
     using Clock = std::chrono::steady_clock;
@@ -128,7 +133,12 @@ class ProgramClient final : public workload::Client {
     // Returns the reply; empty if none came in time.
     Result<std::string>
     exchange(const std::string& text, std::chrono::nanoseconds timeout, std::size_t bytes_max) {
-        if (::write(requests_.write.get(), text.data(), text.size()) != std::ssize(text))
+        // The whole request must fit into the pipe, which only padded values make us enlarge.
+        const int pipe = requests_.write.get();
+        if (text.size() > PIPE_BUF && ::fcntl(pipe, F_GETPIPE_SZ) < std::ssize(text) &&
+            ::fcntl(pipe, F_SETPIPE_SZ, static_cast<int>(text.size())) < 0)
+            return Error::from_errno(errno, "enlarge a pipe (see fs.pipe-max-size)");
+        if (::write(pipe, text.data(), text.size()) != std::ssize(text))
             return broken("does not read its standard input");
         PROMTACT_TRY_ASSIGN(auto line, read_line(Clock::now() + timeout + reply_grace, bytes_max));
         if (line.empty()) stop(); // a late reply must not be taken for that of the next request
@@ -199,6 +209,7 @@ class ProgramClient final : public workload::Client {
     std::string unread_{};
     std::uint64_t last_id_ = 0;
     bool follows_ = false;
+    bool stores_pad_ = false;
 };
 
 } // namespace

@@ -72,6 +72,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     const auto plan = chaos::read_plan(text, "fuzz.json");
     if (!plan) return 0;
     PROMTACT_ASSERT(plan->scenario.tick_ns > 0);
+    PROMTACT_ASSERT(plan->load.value_bytes <= plan->load.total_bytes && plan->load.burst > 0);
     chaos::Placeholders known = chaos::with_peer_lists(*plan, 1, {});
     known.insert({{"data", ""}, {"config", ""}});
     for (std::uint32_t node = 1; node <= plan->scenario.nodes; ++node) {

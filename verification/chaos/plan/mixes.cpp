@@ -24,6 +24,17 @@ void add_fresh_keys(const Plan& plan, std::span<workload::Mix> mixes) {
 
 } // namespace
 
+workload::ValueSizes value_sizes_of(const Plan& plan) {
+    // About 4 MiB/s by default, which leaves 2 CPUs room for two clusters of 3 nodes.
+    constexpr std::uint64_t spread_min_ns = 30'000'000'000;
+    const Scenario& scenario = plan.scenario;
+    const std::uint64_t steps =
+        std::min(scenario.workload.value_or(Workload{}).end.value(), scenario.steps);
+    return {
+        plan.load.value_bytes, plan.load.total_bytes,
+        std::max(spread_min_ns, steps * scenario.tick_ns)};
+}
+
 std::vector<workload::Mix> mixes_of(const Plan& plan) {
     const Scenario& scenario = plan.scenario;
     std::vector<workload::Mix> mixes;
@@ -37,7 +48,8 @@ std::vector<workload::Mix> mixes_of(const Plan& plan) {
             .interval_ns = 1'000'000'000 / plan.cluster.rate,
             .start_ns = load->start.value() * scenario.tick_ns,
             .end_ns = std::min(load->end.value(), scenario.steps) * scenario.tick_ns,
-            .completed_min = plan.cluster.operations_min};
+            .completed_min = plan.cluster.operations_min,
+            .burst = plan.load.burst};
         mixes.assign(load->clients, mix);
     }
     if (scenario.propose_every.value > 0) {

@@ -58,6 +58,8 @@ class PlanReader {
         read_workload_type(root_, problems_, plan_);
         if (cluster_.named_client && problems_.empty())
             finish_named_client(*root_.find("cluster")->find("client"), problems_, plan_);
+        read_load(root_, problems_, plan_);
+        check_alternatives(root_, problems_, plan_);
         add_implied_faults();
         if (cluster_.loopback && !plan_.faults.empty())
             fields_.complain("cluster", R"(has "loopback", which takes only a "connection" fault)");
@@ -106,6 +108,7 @@ class PlanReader {
             read_network(*network, problems_, plan_);
         settings_.read_nodes(fields);
         settings_.read_properties(fields);
+        fields.optional_object("alternatives");
         cluster_.install = fields.optional_string("install").value_or("");
         cluster_.hold_calls = fields.optional_bool("holdCalls").value_or(true);
         cluster_.await_contact = fields.optional_bool("awaitContact").value_or(false);
@@ -429,6 +432,7 @@ Result<Plan> plan_of(JsonValue root, const std::filesystem::path& file, JsonProb
     std::error_code ignored;
     Plan plan{.directory = std::filesystem::absolute(file, ignored).parent_path()};
     adapt_to_hosting(root, problems, plan);
+    read_alternatives(root, problems, plan);
     SettingsReader(problems, plan).declare_roles(root);
     plan.scenario = scenario::read_kernel_scenario(
         without_workload_type(root), problems, role_words(plan.cluster));

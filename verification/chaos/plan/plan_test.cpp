@@ -22,7 +22,8 @@ std::string file_with(const std::string& fields) {
 TEST(ChaosPlan, ReadsTheExamples) {
     for (const char* name :
          {"smoke", "etcd", "etcd-stale-reads", "power", "etcd-power", "etcd-no-fsync",
-          "etcd-replace", "etcd-upgrade"}) {
+          "etcd-replace", "etcd-upgrade", "etcd-search", "redis-search", "nats-log",
+          "postgres-serializable"}) {
         const auto plan = load_plan(test_source_path("examples/chaos/") + name + ".json");
         EXPECT_TRUE(plan) << plan.error().context;
     }
@@ -46,6 +47,14 @@ TEST(ChaosPlan, RefusesWhatItCannotHonourByNameAndPlace) {
         {R"("workload": {"compareAndSets": 5}, "cluster": {"client": {"cas": false}})",
          "\"compareAndSets\""},
         {R"("workload": {"clients": 257})", "\"clients\""},
+        {R"("workload": {"valueBytes": 102401})", "\"valueBytes\""},
+        {R"("workload": {"burst": 0})", "\"burst\""},
+        {R"("workload": {"vary": 1})", "must be false, or an object"},
+        {R"("workload": {"vary": {"keys": [9, 1]}})", "[LEAST, MOST], from 1 to 50000"},
+        {R"("workload": {"vary": {"rate": [1, 9]}})", "\"rate\""},
+        {R"("cluster": {"alternatives": {"data": ["a"]}})", "not a built-in name"},
+        {R"("cluster": {"alternatives": {"sync": []}})", "1 to 64 strings"},
+        {R"("cluster": {"alternatives": {"sync": ["a"]}})", "uses {sync}"},
         {R"("faults": [{"type": "clock", "nodes": 1, "rate": 5}])", "\"clock\""},
         {R"("faults": [{"type": "disk", "nodes": 1, "fault": "latent"}])", "\"latent\""},
         {R"("faults": [{"type": "disk", "nodes": 1, "fault": "slow", "delay": "61s"}])",

@@ -98,6 +98,8 @@ std::vector<std::uint32_t> client_nodes(const Plan& plan) {
 
 Placeholders position_of(const Cluster& cluster, std::uint32_t node) {
     Placeholders values{{"id", std::to_string(node)}};
+    for (const auto& [name, all] : cluster.alternatives)
+        values[name] = all.front();
     if (const NodeRole* role = role_of(cluster, node)) {
         values["role"] = role->name;
         values["index"] =

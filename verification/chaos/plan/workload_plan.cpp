@@ -14,9 +14,10 @@ namespace {
 
 using workload::Type;
 
-constexpr std::array<std::string_view, 12> type_fields{
+constexpr std::array<std::string_view, 16> type_fields{
     "type",          "allow",        "balance", "hold",  "consistency", "maxSteps",
-    "appendsPerKey", "writesPerKey", "readers", "batch", "compactions", "catchUp"};
+    "appendsPerKey", "writesPerKey", "readers", "batch", "compactions", "catchUp",
+    "valueBytes",    "totalBytes",   "burst",   "vary"};
 constexpr std::uint64_t elements_read_max = 20'000'000;
 constexpr std::uint64_t set_size_max = 1'000'000;
 constexpr std::uint32_t keys_max = 1000;

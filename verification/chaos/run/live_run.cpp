@@ -65,13 +65,14 @@ class LiveRun {
   private:
     bool start() {
         const auto add_clients = [this] { return load_->add_clients(contact_); };
+        const auto healthy = [this] { return monitor_.healthy(); };
         if (!monitor_.succeeded(nodes_.prepare())) return false;
         clock_.enter(&PhaseTimes::startup_ns);
         return monitor_.succeeded(nodes_.start_missing()) &&
                monitor_.await("at startup", [this] { return nodes_.waiting_for(); }) &&
                monitor_.succeeded(
                    netns::run_inside(fabric_.host(netns::Fabric::clients), add_clients)) &&
-               await_clients() && load_->try_fresh_keys([this] { return monitor_.healthy(); });
+               await_clients() && load_->try_fresh_keys(healthy) && load_->try_padding(healthy);
     }
 
     bool await_clients() {
@@ -257,6 +258,7 @@ class LiveRun {
             if (report_.worst() == Verdict::stuck) node.add_complaints(report_.causes);
         report_.faults = nemesis_.reports();
         requests_.add_to(report_, driver_.now_ns());
+        report_.padded_bytes = driver_.padded_bytes();
         report_.events = nemesis_.seen_events();
         report_.allowed_exits = nodes_.allowed_exits();
         report_.leader_overlaps = find_leader_overlaps(driver_.tenures(), plan_.cluster);

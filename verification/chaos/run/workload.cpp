@@ -2,6 +2,8 @@
 // Copyright the Promtact authors
 #include <utility>
 
+#include <promtact/base/text/format.hpp>
+
 #include "plan/mixes_internal.hpp"
 #include "plan/roles_internal.hpp"
 #include "records/violations_internal.hpp"
@@ -22,6 +24,7 @@ Result<void> RunWorkload::add_clients(ContactWatch& contact) {
     }
     if (!run_.options.command.empty()) return {};
     if (run_.plan.workload) run_.driver.use(*run_.plan.workload);
+    run_.driver.pad(value_sizes_of(run_.plan));
     const std::vector<workload::Mix> mixes = mixes_of(run_.plan);
     const auto clients = static_cast<std::uint32_t>(mixes.size());
     const std::vector<ClientSeat> seats = client_seats(run_.plan);
@@ -49,6 +52,17 @@ bool RunWorkload::try_fresh_keys(const std::function<bool()>& healthy) {
     run_.report.key_trial = tried.error().code == Errc::corrupt ? KeyTrialResult::lost_write
                                                                 : KeyTrialResult::fixed_keys;
     run_.report.no_fresh_keys = tried.error().context;
+    return false;
+}
+
+bool RunWorkload::try_padding(const std::function<bool()>& healthy) {
+    const Result<void> tried = run_.driver.try_padding(healthy);
+    if (tried) return true;
+    if (run_.options.interrupted()) return healthy();
+    run_.report.no_padding = format_text(
+        "values of {} bytes do not work even without faults: {}", run_.plan.load.value_bytes,
+        tried.error().context);
+    run_.report.add(Verdict::error, run_.report.no_padding + "; lower workload.valueBytes");
     return false;
 }
 

@@ -44,6 +44,8 @@ class RunWorkload {
     [[nodiscard]] virtual bool needs_leader() const { return run_.plan.cluster.status; }
     /// Returns whether the run can go on, as `healthy` does.
     bool try_fresh_keys(const std::function<bool()>& healthy);
+    /// Likewise.
+    bool try_padding(const std::function<bool()>& healthy);
     virtual void begin() { run_.driver.begin(); }
 
     /// In each turn: pace() before the faults advance, and offer() after them.

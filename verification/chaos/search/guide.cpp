@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
+#include <ranges>
 #include <utility>
 
 #include <promtact/base/text.hpp>
@@ -43,6 +44,16 @@ std::vector<NodeId> possible_leaders(const Plan& plan, const Position& main) {
     return nodes;
 }
 
+// By their weights alone, the rarest kinds would wait for about 70 episodes. So every other
+// episode catches up on those that have not fired.
+std::size_t next_kind(
+    const std::vector<double>& due, const std::vector<std::size_t>& waiting, bool catches_up) {
+    const auto order = [&](std::size_t kind) {
+        return std::pair(catches_up ? SIZE_MAX - waiting[kind] : 0, due[kind]);
+    };
+    return std::ranges::min(std::views::iota(std::size_t{0}, due.size()), {}, order);
+}
+
 } // namespace
 
 std::uint64_t failover_length_ns(const Cluster& cluster) {
@@ -54,10 +65,15 @@ std::uint64_t failover_length_ns(const Cluster& cluster) {
 Guide::Guide(const ScenarioFile& file, const std::vector<Kind>& kinds, const SearchOptions& options)
     : file_(file), kinds_(kinds), options_(options), positions_(positions_of(file.plan())),
       seen_(file.plan(), kinds, positions_),
-      meter_(file.load_steps() * file.plan().scenario.tick_ns),
+      meter_(file.load_steps() * file.plan().scenario.tick_ns), variations_(file),
       uniform_(is_uniform(file, options.kinds)),
       persists_(file.plan().cluster.disk || file.has_own_data()),
-      unforced_(possible_leaders(file.plan(), positions_[0])) {}
+      unforced_(possible_leaders(file.plan(), positions_[0])) {
+    // Some kinds can never fire, such as a reset of servers that use UDP.
+    constexpr std::size_t extra_turns = 3;
+    for (const Kind& one : kinds)
+        extra_turns_.push_back(one.listed || uniform_ ? 0 : extra_turns);
+}
 
 bool Guide::can_hit(const FaultChoice& choice, bool on_event) const {
     const Kind& kind = kinds_[choice.kind];
@@ -133,7 +149,9 @@ Guide::openings(std::size_t kind, std::size_t room, bool early, Dice& dice) cons
             if (!can_hit(episode.first, moment.on.has_value())) continue;
             // An event that seldom comes by itself needs the whole run, or a fault.
             const bool rare = episode.period_ns > meter_.pace().run_ns / 2;
-            if (!occasion.period_ns || (rare && !(early && dice.one_in(2)))) {
+            const bool comes = occasion.period_ns && occasion.value_bytes <= value_bytes_;
+            const bool needs_load = comes && occasion.value_bytes > 0;
+            if (!comes || (rare && !(early && (needs_load || dice.one_in(2))))) {
                 if (occasion.preludes.empty() || (room < 2 && !(observed && early))) continue;
                 episode.prelude = pick_prelude(occasion, kinds_, dice);
                 const Kind& before = kinds_[episode.prelude->fault.kind];
@@ -148,6 +166,8 @@ Guide::openings(std::size_t kind, std::size_t room, bool early, Dice& dice) cons
                         : episode.prelude ? caused_call
                                           : steady_call;
             if (observed && !logged && !tried_moments_.contains(moment.id)) pool = new_call;
+            // Only some runs write enough for it, so each of those begins with such a call.
+            if (needs_load && early && !logged && !episode.prelude) pool = new_call;
             if (!moment.on && is_neglected(positions_[position].group, one)) pool = new_group;
             pools[pool].push_back(std::move(episode));
         }
@@ -188,6 +208,19 @@ void Guide::add_seconds(Episode& episode, std::size_t room, Dice& dice) const {
         if (const auto second = draw_second(episode, during, dice))
             episode.seconds.push_back(*second);
     }
+}
+
+// A replica may keep a part of a message from a broken connection, and harm others with it only
+// once it leads or follows another node.
+void Guide::add_failover(Episode& episode, Dice& dice) const {
+    std::vector<std::uint64_t> weights;
+    weights.reserve(kinds_.size());
+    for (const Kind& one : kinds_)
+        weights.push_back(one.keeps_node_away() ? one.weight : 0);
+    if (std::ranges::max(weights) == 0) return;
+    const FaultChoice failover{
+        .kind = dice.pick(weights), .level = first_long_level + 1, .during = dice.one_in(2)};
+    if (can_follow(episode, failover)) episode.seconds.push_back(failover);
 }
 
 // The baseline against which choose() is measured.
@@ -232,7 +265,9 @@ Guide::choose(std::size_t kind, std::size_t room, bool early, Dice& dice) const 
         episode.side =
             static_cast<CallSide>(dice.below(one.effect == Effect::power || brief ? 3 : 2));
     }
-    add_seconds(episode, room, dice);
+    if (one.sample.fault.kind == FaultKind::reset && episode.faults() < room && !dice.one_in(3))
+        add_failover(episode, dice);
+    if (episode.seconds.empty()) add_seconds(episode, room, dice);
     const auto quiet = std::ranges::find(kinds_, Effect::quiet, &Kind::effect);
     if (quiet != kinds_.end() && one.takes_node_out() && dice.one_in(episode.prelude ? 3 : 6))
         episode.quiet = static_cast<std::size_t>(quiet - kinds_.begin());
@@ -254,6 +289,7 @@ bool Guide::append(Proposal& proposal, const Episode& episode, std::uint64_t ste
     if (!is_survivable(file_, items) || !file_.accepts(items)) return false;
     const Kind& kind = kinds_[episode.first.kind];
     turns_[episode.first.kind] += 1 / static_cast<double>(kind.weight);
+    if (extra_turns_[episode.first.kind] > 0) --extra_turns_[episode.first.kind];
     tried_moments_.insert(episode.moment->id);
     if (kind.takes_node_out())
         ++outages_[outage_of(kind)][positions_[episode.first.position].group];
@@ -310,10 +346,22 @@ Proposal Guide::propose(std::uint64_t seed) {
     // A log rotation or a compaction comes only after a long stretch of work.
     const bool calm = options_.feedback && proposed_ % 8 == 1;
     Proposal proposal{.strategy = calm ? SearchStrategy::calm : SearchStrategy::drawn};
+    Dice other_dice(seed, 1);
+    proposal.variation = variations_.draw(proposed_, other_dice);
+    value_bytes_ = proposal.variation.value_bytes();
     const std::uint64_t steps = file_.load_steps();
     const std::uint64_t begin = file_.plan().scenario.workload.value_or(Workload{}).start.value();
     std::uint64_t step = begin + (steps - begin) * (calm ? 70 : dice.scale(10, 40)) / 100;
     std::uint64_t test_end = file_.test_steps().value_or(UINT64_MAX);
+    // Once large values are known to work, one run shows what a server does by itself when it has
+    // taken many. That may need 4 times the file's run, and only one episode follows.
+    if (options_.feedback && Variations::fills(proposed_) && variations_.pads() &&
+        !std::exchange(filled_calmly_, true)) {
+        proposal.strategy = SearchStrategy::calm;
+        for (int rounds = 1; rounds <= 4 && file_.fits(step + 2 * steps); ++rounds)
+            step += steps;
+        test_end = step;
+    }
     if (file_.test_steps()) {
         const std::uint64_t percent = dice.below(76);
         step = file_.contact_step(percent);
@@ -326,10 +374,12 @@ Proposal Guide::propose(std::uint64_t seed) {
     force_failover(proposal, step, dice);
     if (!proposal.items.empty()) step = proposal.items.back().slot_end;
     std::vector<double> due = turns_;
+    std::vector<std::size_t> waiting = extra_turns_;
     std::vector<std::string> targets;
-    for (std::size_t used = proposal.items.size(), refused = 0;
+    for (std::size_t used = proposal.items.size(), refused = 0, turn = 0;
          used < options_.faults && refused < 4 * kinds_.size();) {
-        const auto kind = static_cast<std::size_t>(std::ranges::min_element(due) - due.begin());
+        const std::size_t kind = next_kind(due, waiting, turn++ % 2 == 1);
+        waiting[kind] = 0;
         due[kind] += 1 / static_cast<double>(kinds_[kind].weight);
         const std::size_t room = options_.faults - used;
         const std::optional<Episode> episode =
@@ -347,7 +397,7 @@ Proposal Guide::propose(std::uint64_t seed) {
     add_maintenance(proposal, dice);
     if (proposed_++ > 0) proposal.origin = "earlier runs";
     if (targets.empty()) return proposal;
-    if (!calm) proposal.strategy = SearchStrategy::aimed;
+    if (proposal.strategy != SearchStrategy::calm) proposal.strategy = SearchStrategy::aimed;
     proposal.origin = "earlier runs, aimed at " + strings::joined(targets);
     return proposal;
 }
@@ -355,7 +405,9 @@ Proposal Guide::propose(std::uint64_t seed) {
 std::uint64_t Guide::learn(
     const Proposal& proposal, std::span<const ItemOutcome> outcomes, const Report& report) {
     meter_.learn(report);
-    return seen_.learn(proposal.items, outcomes, report);
+    for (const auto& [item, outcome] : std::views::zip(proposal.items, outcomes))
+        if (item.choice && outcome.fired) extra_turns_[item.choice->kind] = 0;
+    return seen_.learn(proposal.items, outcomes, report, proposal.variation.value_bytes());
 }
 
 } // namespace promtact::chaos

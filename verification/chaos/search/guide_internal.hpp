@@ -9,6 +9,7 @@
 #include <promtact/search/search.hpp>
 
 #include "episodes_internal.hpp"
+#include "variation_internal.hpp"
 
 namespace promtact::chaos {
 
@@ -19,6 +20,7 @@ struct Proposal {
     std::string origin{}; // what it owes to earlier runs; empty if its seed alone decides it
     /// Its steps count from when a test has sent this share of its usual requests.
     std::optional<std::uint64_t> test_percent{};
+    Variation variation{};
 };
 
 /// A fault of this length outlasts maxOutage. Requires: the cluster has that limit
@@ -34,6 +36,7 @@ class Guide {
     std::uint64_t
     learn(const Proposal& proposal, std::span<const ItemOutcome> outcomes, const Report& report);
     [[nodiscard]] const Observations& seen() const { return seen_; }
+    [[nodiscard]] Variations& variations() { return variations_; }
     [[nodiscard]] const PaceMeter& meter() const { return meter_; }
     /// Whether the runs so far have kept each node that may lead away for longer than maxOutage.
     [[nodiscard]] bool has_forced_failovers() const { return unforced_.empty(); }
@@ -47,6 +50,7 @@ class Guide {
     std::vector<Episode> openings(std::size_t kind, std::size_t room, bool early, Dice& dice) const;
     std::optional<FaultChoice> draw_second(const Episode& episode, bool during, Dice& dice) const;
     void add_seconds(Episode& episode, std::size_t room, Dice& dice) const;
+    void add_failover(Episode& episode, Dice& dice) const;
     std::optional<Episode> draw_uniformly(std::size_t room, Dice& dice) const;
     std::optional<Episode> choose(std::size_t kind, std::size_t room, bool early, Dice& dice) const;
     bool append(Proposal& proposal, const Episode& episode, std::uint64_t step, Dice& dice);
@@ -59,10 +63,14 @@ class Guide {
     std::vector<Position> positions_;
     Observations seen_;
     PaceMeter meter_;
+    Variations variations_;
     bool uniform_;
     bool persists_;                // the nodes keep their data, so that several may be down at once
     std::vector<NodeId> unforced_; // see has_forced_failovers()
     std::uint64_t proposed_ = 0;
+    std::uint64_t value_bytes_ = 0;        // drawn for the run that is being proposed
+    bool filled_calmly_ = false;           // a run has written much before its first fault
+    std::vector<std::size_t> extra_turns_; // by kind: those that are left; 0 once it has fired
     std::vector<double> turns_{}; // by kind: its episodes for its weight, from a random start
     std::set<std::size_t> tried_moments_{};
     std::map<Effect, std::map<std::size_t, std::size_t>> outages_{}; // episodes, by group

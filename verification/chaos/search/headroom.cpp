@@ -29,6 +29,19 @@ std::uint32_t jobs_at_start(std::uint32_t asked, bool own_data) {
     return own_data ? static_cast<std::uint32_t>(jobs_within_limits(cluster)) : 1;
 }
 
+// A node may keep a value in its log, its tables, a snapshot and its heap, and each of its files is
+// both in the page cache and on a modelled disk.
+std::uint64_t
+padding_that_fits(const Plan& plan, std::uint32_t jobs, std::uint64_t memory, std::uint64_t space) {
+    constexpr std::uint64_t copies = 8;
+    constexpr std::uint64_t kept_runs = 8; // failures, and the steps of shrinking
+    const std::uint64_t per_byte = copies * plan.scenario.nodes;
+    const std::uint64_t fit = std::min(
+        {memory / per_byte / jobs, space / per_byte / (jobs + kept_runs),
+         plan.cluster.disk.value_or(Disk{}).size.value / copies});
+    return std::max<std::uint64_t>(fit, 1U << 20); // a scenario needs room for its largest value
+}
+
 // A starved cluster fails in other ways, so a quarter of the CPU time stays free. The memory is
 // sampled when one run has just ended, so it needs a wide margin.
 std::uint32_t jobs_that_fit(std::uint32_t jobs, const HostUse& before, const HostUse& after) {

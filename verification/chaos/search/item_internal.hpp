@@ -58,11 +58,27 @@ struct Item {
     void move_to(std::uint64_t step);
 };
 
+/// What a run changes besides the faults. What is absent stays as in the file.
+struct Variation {
+    std::map<std::string, std::uint64_t> load{};   // by field of "workload"
+    std::map<std::string, std::string> settings{}; // by name in cluster.alternatives
+
+    /// 0 if it is the file's.
+    [[nodiscard]] std::uint64_t value_bytes() const;
+    /// The values by name. The name of an alternative is in braces.
+    [[nodiscard]] std::map<std::string, std::string> to_texts() const;
+    /// Without the entry that to_texts() calls `name`.
+    [[nodiscard]] Variation without(const std::string& name) const;
+    /// With values of a tenth of the size, or without padding if that would hardly show.
+    [[nodiscard]] Variation with_smaller_values() const;
+};
+
 /// What differs between the runs of a search.
 struct Schedule {
     std::uint64_t seed = 0;
     std::vector<Item> items{};
     std::uint64_t steps_max = UINT64_MAX; // the run ends here, even within a fault
+    Variation variation{};
 
     /// The step at which the last episode ends.
     [[nodiscard]] std::uint64_t end() const;

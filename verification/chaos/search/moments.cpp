@@ -135,7 +135,8 @@ std::optional<Prelude> Observations::prelude_of(
 }
 
 std::uint64_t Observations::learn(
-    const std::vector<Item>& items, std::span<const ItemOutcome> outcomes, const Report& report) {
+    const std::vector<Item>& items, std::span<const ItemOutcome> outcomes, const Report& report,
+    std::uint64_t value_bytes) {
     PROMTACT_ASSERT(items.size() == outcomes.size());
     note_steps(report);
     if (report.load_end_ns) note_misses(items, outcomes);
@@ -177,10 +178,33 @@ std::uint64_t Observations::learn(
             period_of(all, calm_ns, faults, plan_.scenario.steps * plan_.scenario.tick_ns);
         if (!period) continue;
         Moment& one = moments.at(std::get<0>(key));
-        one.positions[std::get<1>(key)].period_ns = period;
+        Occasion& occasion = one.positions[std::get<1>(key)];
+        occasion.value_bytes =
+            occasion.period_ns ? std::min(occasion.value_bytes, value_bytes) : value_bytes;
+        occasion.period_ns = period;
         one.at_startup = false;
     }
     return confirmed;
+}
+
+// What a node does only when it starts is no sign that it has been given enough work.
+void Observations::add_files_to(SearchReport& report) const {
+    std::set<std::string> rotated;
+    for (const auto& [key, one] : moments) {
+        if (one.name.empty() || one.at_startup) continue;
+        const std::string& shape = one.on->match;
+        if (shape.contains("tmp") || shape.contains("temp")) continue;
+        const EventKind kind = one.on->kind;
+        if (kind == EventKind::unlink) {
+            report.removed.push_back(shape);
+        } else if (
+            (kind == EventKind::create || kind == EventKind::rename) && shape.contains('*')) {
+            rotated.insert(shape);
+        } else if (kind == EventKind::rename) {
+            report.replaced.push_back(shape);
+        }
+    }
+    report.rotated.assign(rotated.begin(), rotated.end());
 }
 
 } // namespace promtact::chaos

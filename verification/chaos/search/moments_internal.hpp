@@ -6,6 +6,8 @@
 
 #include <set>
 
+#include <promtact/search/search.hpp>
+
 #include "kinds_internal.hpp"
 #include "outcomes_internal.hpp"
 
@@ -52,6 +54,7 @@ struct Prelude {
 /// How an event comes about in one position.
 struct Occasion {
     std::optional<std::uint64_t> period_ns{}; // set if it needs no fault
+    std::uint64_t value_bytes = 0;            // the smallest drawn size under which it needs none
     std::vector<Prelude> preludes{};
 };
 
@@ -74,8 +77,10 @@ class Observations {
 
     /// `outcomes` has one for each item. Returns how many events have now been seen twice.
     std::uint64_t learn(
-        const std::vector<Item>& items, std::span<const ItemOutcome> outcomes,
-        const Report& report);
+        const std::vector<Item>& items, std::span<const ItemOutcome> outcomes, const Report& report,
+        std::uint64_t value_bytes);
+    /// Sets SearchReport::rotated, replaced and removed.
+    void add_files_to(SearchReport& report) const;
 
     std::map<std::string, Moment> moments{};
     bool traced = false;                                    // so calls can be held

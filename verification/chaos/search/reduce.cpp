@@ -155,7 +155,7 @@ std::optional<Schedule> recurring(const Schedule& schedule, const ScenarioFile& 
     std::uint64_t rounds = rounds_max;
     while (rounds > 1 && !file.fits(first->slot_begin + rounds * period))
         --rounds;
-    Schedule longer{schedule.seed, schedule.items};
+    Schedule longer{schedule.seed, schedule.items, UINT64_MAX, schedule.variation};
     for (Item& item : longer.items) {
         if (item.slot_end == 0) continue;
         if (rounds == 1 || item.is_action() || item.once) return std::nullopt;
@@ -176,7 +176,7 @@ std::optional<Schedule> repeated(const Schedule& schedule, const ScenarioFile& f
     if (first == schedule.items.end() || std::ranges::any_of(schedule.items, &Item::once))
         return std::nullopt;
     const std::uint64_t period = schedule.end() - first->slot_begin;
-    Schedule longer{schedule.seed, schedule.items};
+    Schedule longer{schedule.seed, schedule.items, UINT64_MAX, schedule.variation};
     for (std::uint64_t round = 1; round < 4 && file.fits(longer.end() + period); ++round) {
         std::map<std::string, std::string> names;
         for (Item item : schedule.items) {
@@ -219,7 +219,11 @@ class Reducer {
              .observed = evidence.observed,
              .cut_step = cut_step(file_, seen_ns),
              .jobs = trials_.jobs(),
-             .recurring = [this](const Schedule& one) { return recurring(one, file_); }});
+             .recurring = [this](const Schedule& one) { return recurring(one, file_); },
+             .needed =
+                 [this](const std::string& name) {
+                     if (failure_.shrink_complete && !stopped()) failure_.needed.push_back(name);
+                 }});
         const std::size_t last = accepted_.size() - 1;
         // A client without a timeout hangs every time, and each rerun takes over a minute.
         const bool hangs = found.report.verdict == Verdict::stuck && !found.report.requests.empty();
@@ -231,6 +235,8 @@ class Reducer {
         if (last > 0) try_instead(accepted_[last - 1].schedule, "the previous schedule");
         if (const auto& disk = file_.plan().cluster.disk; disk && disk->file_system == "posix")
             confirm();
+        for (const auto& [name, value] : schedule.variation.to_texts())
+            if (!failure_.variation.contains(name)) failure_.not_needed.push_back(name);
         release(latest_.directory);
         for (const Failing& one : std::exchange(accepted_, {}))
             release(one.directory);
@@ -280,6 +286,7 @@ class Reducer {
         show_latest();
         failure_.faults = failing.schedule.to_lines(false);
         failure_.actions = failing.schedule.to_lines(true);
+        failure_.variation = schedule.variation.to_texts();
         failure_.cuts_power = false;
         for (const Item& item : schedule.items) {
             if (item.disk != DiskAction::power) continue;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <algorithm>
+#include <array>
 
 #include <promtact/base/numbers.hpp>
 #include <promtact/base/text/json_line.hpp>
@@ -154,6 +155,24 @@ std::vector<JsonValue> ScenarioFile::actions() const {
     return field(field(root_, "cluster"), "actions").children;
 }
 
+// A list of one alternative is a fixed setting.
+void ScenarioFile::apply(const Variation& variation, JsonValue& root) const {
+    for (const auto& [name, value] : variation.settings) {
+        put(member_of(member_of(root, "cluster"), "alternatives"), name,
+            json_list(std::array{value}));
+    }
+    std::map<std::string, std::uint64_t> load = variation.load;
+    const bool pads = variation.value_bytes() > 0 || plan_.load.value_bytes > 0;
+    if (pads && padding_room_ < plan_.load.total_bytes &&
+        field(root, "workload").find("totalBytes") == nullptr)
+        load["totalBytes"] = padding_room_;
+    // The default for "keys" differs once there is a "workload".
+    if (!load.empty() && root.find("workload") == nullptr)
+        load.emplace("keys", plan_.scenario.workload->keys);
+    for (const auto& [name, value] : load)
+        put(member_of(root, "workload"), name, json_of(value));
+}
+
 std::string ScenarioFile::text(const Schedule& schedule, const fs::path& path) const {
     std::error_code ignored;
     const fs::path directory = fs::absolute(path, ignored).parent_path();
@@ -172,6 +191,7 @@ std::string ScenarioFile::text(const Schedule& schedule, const fs::path& path) c
         if (load != root.children.end() && load->find("end") != nullptr)
             put(*load, "end", json_of(std::min(load_steps() + extra, steps)));
     }
+    apply(schedule.variation, root);
     JsonValue faults{.kind = JsonKind::array, .children = schedule.to_json(false)};
     JsonValue calls{.kind = JsonKind::array, .children = actions()};
     std::ranges::move(schedule.to_json(true), std::back_inserter(calls.children));

@@ -53,6 +53,8 @@ class ScenarioFile {
     [[nodiscard]] std::uint64_t extra_steps(std::uint64_t end) const;
     /// Lets runs grow to this length, or as far as the limits of a history allow. 0: the default.
     void allow_length(std::chrono::nanoseconds longest);
+    /// Lowers the total of a run's padded values to this, unless the file states one.
+    void limit_padding(std::uint64_t bytes) { padding_room_ = bytes; }
     [[nodiscard]] bool fits(std::uint64_t end) const { return extra_steps(end) <= extra_max_; }
     /// A name that neither these items nor the file have.
     [[nodiscard]] std::string unused_name(const std::vector<Item>& items) const;
@@ -60,6 +62,8 @@ class ScenarioFile {
     Result<void> save_origin_of(const std::filesystem::path& saved) const;
 
   private:
+    void apply(const Variation& variation, JsonValue& root) const;
+
     JsonValue root_{};
     JsonValue original_{}; // as it was read
     std::filesystem::path path_{};
@@ -67,6 +71,7 @@ class ScenarioFile {
     Schedule schedule_{};
     bool loses_power_ = false;
     std::uint64_t extra_max_ = 0;
+    std::uint64_t padding_room_ = UINT64_MAX;
     std::optional<std::uint64_t> test_steps_{};
     std::vector<std::uint64_t> contacts_ns_{};
 };

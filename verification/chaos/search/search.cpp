@@ -9,9 +9,6 @@
 #include <promtact/base/counted.hpp>
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/numbers.hpp>
-#include <promtact/base/os/private_files.hpp>
-#include <promtact/base/os/private_outputs.hpp>
-#include <promtact/base/os/read_file.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/base/text/format.hpp>
 #include <promtact/search/saved_scenario.hpp>
@@ -23,6 +20,7 @@
 #include "checklist_internal.hpp"
 #include "decide_internal.hpp"
 #include "guide_internal.hpp"
+#include "searcher_internal.hpp"
 #include "shrink_internal.hpp"
 #include "trials_internal.hpp"
 
@@ -104,6 +102,8 @@ class Searcher {
                 PROMTACT_TRY(reduce(file_, one));
         }
         points_.add_to(report_);
+        guide_.seen().add_files_to(report_);
+        report_.largest_value = guide_.variations().largest_value();
         report_.workload_ns = trials_.workload_ns();
         if (guide_.meter().measured()) report_.reaction_ns = guide_.meter().pace().reaction_ns;
         conclude();
@@ -290,6 +290,7 @@ class Searcher {
         } else {
             ++random_started_;
             run.proposal = guide_.propose(run.schedule.seed);
+            run.schedule.variation = run.proposal.variation;
         }
         for (Item& item : run.proposal.items) {
             if (const auto percent = run.proposal.test_percent)
@@ -391,6 +392,35 @@ class Searcher {
         return false;
     }
 
+    // The scenario has not asked for large values, so they may find a failure, but must not keep
+    // the search from passing. A run can be vacuous by chance, which says nothing about later ones.
+    bool repeat_smaller(Started run, const TrialRun& trial) {
+        const Report& result = trial.report;
+        Variation& variation = run.schedule.variation;
+        if (variation.value_bytes() == 0 || result.verdict == Verdict::pass) return false;
+        const bool refused = !result.no_padding.empty();
+        const bool lasting = std::ranges::any_of(result.untested, &Untested::lasting);
+        if (!refused && (result.padded_bytes == 0 || !trial.symptoms.empty() || trial.excused ||
+                         (lasting && result.verdict < Verdict::invalid)))
+            return false;
+        const std::string reason =
+            refused ? result.no_padding
+                    : format_text(
+                          "a run with values of {} bytes ended as {}: {}", variation.value_bytes(),
+                          to_string(result.verdict), result.reasons.at(0));
+        // A client that does not store `pad` does so at no size.
+        variation = refused && file_.plan().workload ? variation.without("valueBytes")
+                                                     : variation.with_smaller_values();
+        run.proposal.variation = variation;
+        if (result.verdict >= Verdict::invalid) {
+            guide_.variations().limit_values(variation);
+            size_limit_ = "values were kept smaller, because " + reason;
+        }
+        options_.run.progress(
+            format_text("run {}: {}; repeating it with smaller values", trial.number, reason));
+        return repeat(std::move(run), trial);
+    }
+
     bool repeat(Started run, const TrialRun& trial) {
         ++extra_runs_;
         Trials::discard(trial.directory);
@@ -400,6 +430,7 @@ class Searcher {
     }
 
     void finish_run(const Started& run, TrialRun& trial) {
+        if (!options_.run.interrupted() && repeat_smaller(run, trial)) return;
         if (repeat_untraced(run, trial)) return;
         Report& result = trial.report;
         const bool failed = !trial.symptoms.empty();
@@ -416,6 +447,8 @@ class Searcher {
             return Trials::discard(trial.directory);
         }
         const bool counts = result.verdict == Verdict::pass || failed;
+        if (counts) guide_.variations().note_run(run.schedule.variation, result);
+        report_.padded_bytes = std::max(report_.padded_bytes, result.padded_bytes);
         count_faults(run.proposal.items, drawn, result, counts, report_);
         // A node that crashes by itself and starts again has met a `restart`.
         seen_.disturbed |= counts && (was_disturbed(result) ||
@@ -453,6 +486,7 @@ class Searcher {
             if (!one.fired) text += one.failure.empty() ? " (never fired)" : " (failed)";
         }
         run.strategy = started.proposal.strategy;
+        run.variation = started.schedule.variation.to_texts();
         if (!started.proposal.items.empty()) run.await_requests = started.proposal.items[0].request;
         for (std::size_t index = 0; index < outcomes.size(); ++index) {
             const std::string& target = started.schedule.items[index].target;
@@ -502,10 +536,14 @@ class Searcher {
         } else if (!started.entry || report_.test.empty()) {
             Trials::discard(trial.directory);
         }
+        std::string drawn;
+        for (const auto& [name, value] : run.variation)
+            drawn += format_text("; {} = {}", name, value);
         options_.run.progress(format_text(
-            "run {}{}, seed {}: {}{}{}{}{}", run.number, total(), format_seed(run.seed),
+            "run {}{}, seed {}: {}{}{}{}{}{}", run.number, total(), format_seed(run.seed),
             to_string(run.verdict), run.faults.empty() ? "" : "; ",
-            strings::joined(run.faults, "; "), run.origin.empty() ? "" : "; from " + run.origin,
+            strings::joined(run.faults, "; "), drawn,
+            run.origin.empty() ? "" : "; from " + run.origin,
             found == 0 ? "" : "; " + strings::counted(found, "new event")));
         if (run.verdict != Verdict::pass && run.verdict <= Verdict::invalid)
             options_.run.progress("  " + run.reason);
@@ -569,6 +607,9 @@ class Searcher {
             can_force_failover_ ? seen_.missed.push_back({"failover", reason, true})
                                 : void(seen_.left_out.emplace_back("failover"));
         }
+        if (!size_limit_.empty()) report_.limits.push_back(size_limit_);
+        if (options_.faults > 0 && !only_points())
+            seen_.missed.append_range(guide_.variations().untested());
         static_cast<Decision&>(report_) = decide(file_.plan().cluster, report_, seen_);
     }
 
@@ -621,70 +662,17 @@ class Searcher {
     HostUse before_ = HostUse::now();
     std::uint64_t least_kib_ = before_.available_kib;
     std::size_t broken_in_a_row_ = 0;
+    std::string size_limit_{}; // the last reason for smaller values
 };
 
 } // namespace
 
-Result<SearchReport> search(const SearchOptions& options) {
-    std::string text = options.text;
-    if (text.empty()) {
-        PROMTACT_TRY_ASSIGN(text, read_scenario_text(options.file, options.run.progress));
-    }
-    PROMTACT_TRY_ASSIGN(ScenarioFile file, ScenarioFile::read(text, options.file));
-    const bool tests = !options.run.command.empty();
-    if (file.plan().cluster.loopback && !tests)
-        return Error{Errc::invalid_argument, 0, "a search on loopback needs a test after --"};
-    if (!file.plan().cluster.has_client() && !tests) {
-        return Error{
-            Errc::invalid_argument, 0,
-            "a search needs a cluster with a \"client\", or a test after --"};
-    }
-    if (file.plan().cluster.outage_max && tests) {
-        return Error{
-            Errc::invalid_argument, 0,
-            "cluster.maxOutage cannot be applied to a test after --; remove one of them"};
-    }
-    if (options.time.count() == 0 && options.shard >= options.runs) {
-        return Error{
-            Errc::invalid_argument, 0,
-            format_text("--runs {} leaves no run for shard {}", options.runs, options.shard)};
-    }
-    const Result<void> power = file.allow_power_cuts();
-    std::vector<Kind> kinds;
-    if (options.faults > 0) {
-        PROMTACT_TRY_ASSIGN(kinds, choose_kinds(file, options.kinds));
-        PROMTACT_TRY(keep_kinds_for(tests, kinds));
-    }
-    TrafficPoints points(kinds, options);
-    std::string known;
-    if (!options.accept.empty()) {
-        PROMTACT_TRY_ASSIGN(known, read_text_file(options.accept, Bytes{1U << 20}));
-    }
-    PROMTACT_TRY_ASSIGN(const auto entries, read_accept_entries(known, options.accept.string()));
-    PROMTACT_TRY_ASSIGN(OutputDirectory directory, claim_search_output(options));
-    if (file.plan().cluster.speaks != Dialect::none) {
-        PROMTACT_TRY_ASSIGN(const bool leads, has_leader(file, options));
-        file.pin_hosting(leads);
-    }
-    SearchOptions used = options;
-    used.feedback = options.feedback && !is_uniform(file, options.kinds);
-    SearchReport report;
-    if (tests) {
-        PROMTACT_TRY_ASSIGN(report, run_baseline(file, used, points));
-    }
-    report.limits = limits_of(file, kinds);
-    file.allow_length(options.longest_run);
-    PROMTACT_TRY_ASSIGN(
-        report, Searcher(used, file, std::move(kinds), points, entries, report).run(power));
-    const bool open = report.verdict == Verdict::pass && !has_private_input;
-    if (open) directory.keep_modes();
-    if (report.failure && options.save.empty())
-        PROMTACT_TRY(file.save_origin_of(report.failure->scenario));
-    const auto write = [&] {
-        return write_file_atomic(options.run.out / "search.json", to_json(report, options));
-    };
-    PROMTACT_TRY(open ? write() : create_privately(write));
-    return report;
+Result<SearchReport> run_search(
+    const SearchOptions& options, const ScenarioFile& file, std::vector<Kind> kinds,
+    TrafficPoints& points, std::vector<AcceptEntry> entries, SearchReport begun,
+    const Result<void>& power) {
+    return Searcher(options, file, std::move(kinds), points, std::move(entries), std::move(begun))
+        .run(power);
 }
 
 } // namespace promtact::chaos

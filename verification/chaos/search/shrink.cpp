@@ -22,6 +22,7 @@ class ScheduleShrinker {
         remove_items(1, 1);
         for (std::size_t index = best_.items.size(); index-- > 0;)
             name_role(index);
+        restore_variation();
         remove_items(1, 2);
         attempt({packed(best_)}, 1);
         for (std::size_t index = 0; index < best_.items.size(); ++index)
@@ -31,12 +32,16 @@ class ScheduleShrinker {
   private:
     static std::string key_of(const Schedule& one) {
         return strings::joined(one.to_lines(false)) + strings::joined(one.to_lines(true)) +
-               std::to_string(one.steps_max);
+               std::to_string(one.steps_max) +
+               strings::joined(one.variation.to_texts(), "", [](const auto& entry) {
+                   return entry.first + entry.second;
+               });
     }
 
     // An item goes with the one that it waits for.
     [[nodiscard]] Schedule only(const std::function<bool(std::size_t)>& keeps) const {
-        Schedule rest{.seed = best_.seed, .steps_max = best_.steps_max};
+        Schedule rest{
+            .seed = best_.seed, .steps_max = best_.steps_max, .variation = best_.variation};
         std::vector<std::string> gone;
         for (std::size_t index = 0; index < best_.items.size(); ++index) {
             const Item& item = best_.items[index];
@@ -205,6 +210,19 @@ class ScheduleShrinker {
                 return item.awaited().empty() || best_.items[at].timing.name != item.awaited();
             })},
             1);
+    }
+
+    // As with a shorter fault, smaller values must fail 3 times in a row.
+    void restore_variation() {
+        for (const auto& [name, value] : best_.variation.to_texts()) {
+            Schedule plainer = best_;
+            plainer.variation = best_.variation.without(name);
+            if (!attempt({plainer}, 2)) hooks_.needed(name);
+        }
+        for (Schedule smaller = best_;; hooks_.accepted(best_ = smaller)) {
+            smaller.variation = best_.variation.with_smaller_values();
+            if (smaller.variation.value_bytes() == 0 || !hooks_.always_fails(smaller, 3)) return;
+        }
     }
 
     // A shorter fault is not worth a less reliable failure, so it must fail 3 times in a row.

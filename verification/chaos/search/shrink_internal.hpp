@@ -35,10 +35,12 @@ struct ShrinkHooks {
     std::function<std::optional<Schedule>(const Schedule&)> recurring = [](const Schedule&) {
         return std::nullopt;
     };
+    /// The runs without this entry of the variation did not fail.
+    std::function<void(const std::string&)> needed = [](const std::string&) {};
 };
 
-/// Cuts the run at the evidence, removes episodes and faults, names roles, and shortens the rest.
-/// steps: of the file
+/// Cuts the run at the evidence, removes episodes and faults, names roles, takes back what was
+/// drawn of the load and the settings, and shortens the rest. steps: of the file
 void shrink_schedule(Schedule failing, std::uint64_t steps, const ShrinkHooks& hooks);
 
 /// Writes the scenario that runs the schedule, no more readable than the user's own.

@@ -2,6 +2,7 @@
 // Copyright the Promtact authors
 #include <algorithm>
 #include <map>
+#include <span>
 
 #include <promtact/base/counted.hpp>
 #include <promtact/base/numbers.hpp>
@@ -51,6 +52,34 @@ std::string behaviours_text(const SearchReport& report) {
     return format_text(
         "  the last new log line or file call came after {} of {} s\n", last_ns / 1'000'000'000,
         report.duration_ns / 1'000'000'000);
+}
+
+std::string load_text(const SearchReport& report) {
+    if (report.failure || report.loopback || report.kinds.empty()) return {};
+    std::string text;
+    if (report.largest_value > 0) {
+        text = format_text(
+            "  values had up to {} bytes, and a run sent up to {} KiB of them\n",
+            report.largest_value, report.padded_bytes >> 10);
+    }
+    if (report.rotated.empty() && report.replaced.empty() && report.removed.empty())
+        return text + "  no file was rotated, replaced or removed, so no such work was tested\n";
+    const auto some = [](std::span<const std::string> names) -> std::string {
+        constexpr std::size_t shown = 3;
+        if (names.size() <= shown) return names.empty() ? "none" : strings::joined(names);
+        return format_text(
+            "{} and {} more", strings::joined(names.first(shown)), names.size() - shown);
+    };
+    return text + format_text(
+                      "  files rotated: {}; replaced: {}; removed: {}\n", some(report.rotated),
+                      some(report.replaced), some(report.removed));
+}
+
+void write_variation(JsonWriter& json, const std::map<std::string, std::string>& variation) {
+    json.object("variation");
+    for (const auto& [name, value] : variation)
+        json.field(name, value);
+    json.end();
 }
 
 // After a failure, the rows that the search did not reach say nothing.
@@ -123,7 +152,7 @@ std::string covered_text(const SearchReport& report) {
                     report.node_names) +
                 "\n";
     }
-    return text + behaviours_text(report);
+    return text + load_text(report) + behaviours_text(report);
 }
 
 using RunPeriod = std::optional<Outage> SearchRun::*;
@@ -172,6 +201,13 @@ std::string failure_text(const SearchFailure& failure, const SearchReport& repor
         text += "  " + fault + "\n";
     for (const std::string& action : failure.actions)
         text += "  " + action + "\n";
+    for (const auto& [name, value] : failure.variation) {
+        const bool needed = std::ranges::contains(failure.needed, name);
+        text += format_text(
+            "  {} = {}{}\n", name, value, needed ? "; it did not fail without that" : "");
+    }
+    if (!failure.not_needed.empty())
+        text += "  it also fails without the drawn " + strings::joined(failure.not_needed) + "\n";
     const auto share = [](const Reruns& reruns) {
         if (reruns.count == 0) return std::string("not measured");
         return format_text("in {} of {}", reruns.reproduced, counted(reruns.count, "rerun"));
@@ -216,6 +252,9 @@ void write_failure(JsonWriter& json, const SearchFailure& failure) {
     json.field("scenario", failure.scenario.string());
     json.literals("faults", failure.faults);
     json.literals("actions", failure.actions);
+    write_variation(json, failure.variation);
+    json.strings("needed", failure.needed);
+    json.strings("not_needed", failure.not_needed);
     json.field("run", failure.run);
     json.field("strategy", strategy_name(failure.strategy));
     json.field("report", failure.report.string());
@@ -291,6 +330,7 @@ void write_runs(JsonWriter& json, const SearchReport& report) {
         json.literals("actions", run.actions);
         json.field("strategy", strategy_name(run.strategy));
         json.field("steps", run.steps);
+        write_variation(json, run.variation);
         if (run.await_requests > 0) json.field("await_requests", run.await_requests);
         json.strings("symptoms", run.symptoms);
         write_phases(json, run.phases);
@@ -353,6 +393,11 @@ std::string to_json(const SearchReport& report, const SearchOptions& options) {
     json.field_bool("feedback", options.feedback && options.kinds != "uniform");
     json.field("cuts", report.cuts);
     json.field("cuts_with_unsynced_writes", report.harmful_cuts);
+    json.field("largest_value", report.largest_value);
+    json.field("padded_bytes", report.padded_bytes);
+    json.strings("rotated", report.rotated);
+    json.strings("replaced", report.replaced);
+    json.strings("removed", report.removed);
     const AimedRuns aimed(report);
     json.object("aimed");
     json.field("runs", aimed.runs);

@@ -127,6 +127,11 @@ struct HostUse {
 /// How many runs a search starts at once. `asked` is the value of --jobs, or 0 for the default.
 std::uint32_t jobs_at_start(std::uint32_t asked, bool own_data);
 
+/// The bytes of padded values that one of `jobs` runs may write, with `memory` bytes available and
+/// `space` bytes free in the output directory.
+std::uint64_t
+padding_that_fits(const Plan& plan, std::uint32_t jobs, std::uint64_t memory, std::uint64_t space);
+
 /// How many runs fit, up to twice the `jobs` that ran between the two samples.
 /// `after` has the least memory that was available meanwhile.
 std::uint32_t jobs_that_fit(std::uint32_t jobs, const HostUse& before, const HostUse& after);

@@ -286,6 +286,7 @@ std::string report_json(const Plan& plan, const RunOptions& options, const Repor
     json.numbers("completed_by_client", report.completed);
     write_coverage(json, report.coverage);
     if (!report.no_fresh_keys.empty()) json.field("no_fresh_keys", report.no_fresh_keys);
+    if (report.padded_bytes > 0) json.field("padded_bytes", report.padded_bytes);
     write_lost_writes(json, report);
     write_exits(json, report);
     write_violations(json, report);

@@ -63,6 +63,7 @@ struct promtact_rule {
     promtact_u32 side;
     promtact_u32 reach;
     promtact_u32 limit; /* in bytes, below 2^30 */
+    promtact_u32 splits; /* reset: the start of half of the segments that it hits still arrives */
 };
 
 /* Sets of rules are bit masks, so one store to `active` switches any number of faults at once. */

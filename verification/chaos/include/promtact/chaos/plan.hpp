@@ -279,6 +279,8 @@ struct Cluster {
     std::optional<Loopback> loopback{};
     std::vector<std::string> leave_out{};    // items that need not be tested
     std::vector<std::string> not_honoured{}; // Compose settings that change what survives a fault
+    /// By name, and never empty. A run has the first value, and a search draws among all.
+    std::map<std::string, std::vector<std::string>> alternatives{};
 
     /// Whether the nodes run promtactd.
     [[nodiscard]] bool built_in() const { return command.empty() && !has_roots && roles.empty(); }
@@ -393,6 +395,21 @@ struct ConnectionFault {
     friend bool operator==(const ConnectionFault&, const ConnectionFault&) = default;
 };
 
+/// The least and the most that a search may draw.
+struct LoadRange {
+    std::uint64_t least = 0;
+    std::uint64_t most = 0;
+};
+
+/// How much the clients write, and how evenly: docs/chaos/workloads.md.
+struct Load {
+    std::uint64_t value_bytes = 0;
+    /// Twice the 64 MiB at which etcd starts a new log, Redis rewrites its own and RocksDB flushes.
+    std::uint64_t total_bytes = 128U << 20;
+    std::uint64_t burst = 1;
+    std::map<std::string, LoadRange> ranges{}; // by field of "workload", of those that may vary
+};
+
 struct Plan {
     Scenario scenario{};
     Cluster cluster{};
@@ -407,6 +424,7 @@ struct Plan {
     Hosting hosting{};
     std::map<std::uint32_t, FaultDetail> details{};               // by id
     std::map<std::uint32_t, ConnectionFault> connection_faults{}; // by id; at most one
+    Load load{};
 };
 
 /// Everything that applies to one node, merged. Its `ready` is set.

@@ -327,6 +327,8 @@ struct Observed {
     /// The first 100,000, with a ConnectionFault, on loopback or with RunOptions::list_requests.
     std::vector<TestRequest> requests{};
     bool after_begin = false; // the test's first mark was `chaos begin`, which `requests` follow
+    std::uint64_t padded_bytes = 0; // of the padded values that the clients sent
+    std::string no_padding{};       // why the trial of a padded value ended the run at startup
 
     void add(Verdict found, std::string reason) { problems.push_back({found, std::move(reason)}); }
     /// Adds to `missed`, unless that has the reason.

@@ -95,6 +95,7 @@ struct Call {
     std::optional<std::int64_t> position{};
     std::vector<LogEntry> entries{}; // to append, or that a poll returned
     bool is_final = false;           // a poll by which its reader must have caught up
+    std::uint64_t pad_bytes = 0;     // the length of the `pad` of an update
 
     [[nodiscard]] bool ok() const noexcept { return record.outcome == history::Outcome::ok; }
     /// Whether it writes. A dequeue counts as a read.

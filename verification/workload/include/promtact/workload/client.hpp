@@ -33,6 +33,8 @@ class Client {
     /// Whether the node itself answered the last leader_term(), and said that it does not lead.
     /// Only then may it refuse requests, so a client that follows the leader returns false.
     [[nodiscard]] virtual bool is_follower() const { return false; }
+    /// Whether it stores the `pad` of a call. Requires: prepare() has succeeded
+    [[nodiscard]] virtual bool stores_pad() const { return false; }
 };
 
 struct ServiceOptions {

@@ -17,6 +17,7 @@
 #include <promtact/base/units.hpp>
 #include <promtact/workload/client.hpp>
 #include <promtact/workload/generator.hpp>
+#include <promtact/workload/padding.hpp>
 
 namespace promtact::workload {
 namespace detail {
@@ -40,6 +41,8 @@ struct Mix {
     /// The store may have a fixed set of keys, so a fresh key is written only if it reads as
     /// absent.
     bool checks_fresh_keys = false;
+    /// This many operations follow each other at once, and a pause then makes up for the intervals.
+    std::uint64_t burst = 1;
 };
 
 /// Whether it is one of the keys that a client writes only once.
@@ -81,6 +84,10 @@ class Driver {
 
     /// Runs this workload instead of registers. Requires: no client was added
     void use(const Spec& spec);
+    /// Pads the updates of the load. Requires: no client was added
+    void pad(const ValueSizes& sizes) { padding_.set(sizes); }
+    /// The bytes of the padded values that were sent so far.
+    [[nodiscard]] std::uint64_t padded_bytes() const { return padding_.used(); }
     /// The client repeats an unrecorded read until it succeeds, then waits for begin().
     /// It takes turns between nodes, with one operation in flight.
     /// Requires: there is at least one connection
@@ -97,6 +104,10 @@ class Driver {
     /// Instead of try_fresh_keys(), on a store where that has failed. If the store has outlived
     /// the nodes' data, the trial's values may be under the workload's keys. This records them.
     void record_trial_values(std::chrono::nanoseconds patience, const std::function<bool()>& go_on);
+    /// Tests whether a padded value comes back through every node, or whether the clients of the
+    /// other workloads store `pad`. Requires: as for try_fresh_keys()
+    /// Errors: unsupported, with the reason. The store and the client are then unfit for a run.
+    Result<void> try_padding(const std::function<bool()>& go_on);
     /// Starts the clock and the load.
     void begin();
     /// From now on Mix::start_ns and Mix::end_ns refer to this time, which must not outrun the
@@ -211,6 +222,8 @@ class Driver {
     // In fresh_keys.cpp.
     static bool is_trial_value(std::string_view value);
     Result<std::uint64_t> write_fresh_key(Worker& worker);
+    Result<std::string> write_padded_value(const std::function<bool()>& go_on);
+    void record_trial_write(Worker& worker, const std::string& key, const std::string& value);
 
     // In driver_calls.cpp.
     Result<void> work_on_calls(Worker& worker);
@@ -253,6 +266,7 @@ class Driver {
     std::atomic<bool> setup_claimed_ = false;
     std::atomic<std::uint32_t> withholding_ = 0;
     std::atomic<std::uint64_t> withheld_ = 0;
+    Padding padding_{};
     std::deque<Worker> workers_{};
     std::vector<std::unique_ptr<Client>> observers_{};
     std::vector<std::thread> threads_{};

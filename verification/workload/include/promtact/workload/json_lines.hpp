@@ -13,7 +13,8 @@
 
 namespace promtact::workload {
 
-inline constexpr std::size_t reply_bytes_max = 65'536;
+/// Room for the largest padded value, even if the client escapes each letter.
+inline constexpr std::size_t reply_bytes_max = 1U << 20;
 /// For the workloads of call.hpp, where a read can return a whole set.
 inline constexpr std::size_t call_reply_bytes_max = 16U << 20;
 
@@ -31,6 +32,7 @@ struct Reply {
     std::optional<std::string> value{};
     std::string error{};
     std::optional<std::uint64_t> leader_term{};
+    bool stores_pad = false; // only in the reply to "open"
 };
 
 /// One line, with its newline.

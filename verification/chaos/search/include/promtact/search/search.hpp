@@ -89,6 +89,8 @@ struct SearchRun {
     PhaseTimes phases{};
     std::optional<Outage> gap{};      // its longest
     std::uint64_t await_requests = 0; // its Cluster::await_requests; 0: the file's
+    /// The drawn fields of "workload" and the drawn `{alternatives}`, with their values.
+    std::map<std::string, std::string> variation{};
 };
 
 /// What became of the drawn faults of one kind.
@@ -136,6 +138,9 @@ struct SearchFailure {
     std::filesystem::path accept_file{};             // set if its runs showed accepted symptoms too
     std::vector<std::string> test_output{}; // Report::command_output of the run that found it
     bool cuts_power = false;                // with a fault that the search has chosen
+    std::map<std::string, std::string> variation{}; // of `scenario`, as in SearchRun
+    std::vector<std::string> needed{};              // of those: the runs without one did not fail
+    std::vector<std::string> not_needed{}; // the first run had them, and `scenario` does not
 };
 
 /// The runs that showed one symptom.
@@ -185,6 +190,12 @@ struct SearchReport : Decision {
     bool sudo = false;                      // RunOptions::invoker ran the test
     bool loopback = false;                  // the scenario has Cluster::loopback
     std::vector<std::string> limits{};      // of the sample that its random runs were
+    std::uint64_t largest_value = 0;        // of the padded ones, in bytes
+    std::uint64_t padded_bytes = 0;         // the most that one run sent
+    /// Patterns of the files that running nodes created with a new number, replaced and removed.
+    std::vector<std::string> rotated{};
+    std::vector<std::string> replaced{};
+    std::vector<std::string> removed{};
 };
 
 /// Writes search.json to the output directory, whatever the verdict.
