@@ -44,13 +44,14 @@ padding_that_fits(const Plan& plan, std::uint32_t jobs, std::uint64_t memory, st
 
 // A starved cluster fails in other ways, so a quarter of the CPU time stays free. The memory is
 // sampled when one run has just ended, so it needs a wide margin.
-std::uint32_t jobs_that_fit(std::uint32_t jobs, const HostUse& before, const HostUse& after) {
-    if (after.busy_ticks <= before.busy_ticks || after.all_ticks <= before.all_ticks) return jobs;
-    if (jobs == 1 || 8 * after.available_kib <= 7 * before.available_kib) return jobs;
-    const std::uint64_t fit = (after.all_ticks - before.all_ticks) * jobs * 3 /
+std::uint32_t
+jobs_that_fit(std::uint32_t least, std::uint32_t ran, const HostUse& before, const HostUse& after) {
+    if (after.busy_ticks <= before.busy_ticks || after.all_ticks <= before.all_ticks) return least;
+    if (least == 1 || 8 * after.available_kib <= 7 * before.available_kib) return least;
+    const std::uint64_t fit = (after.all_ticks - before.all_ticks) * ran * 3 /
                               (4 * (after.busy_ticks - before.busy_ticks));
     return static_cast<std::uint32_t>(
-        std::clamp<std::uint64_t>(fit, jobs, std::uint64_t{2} * jobs));
+        std::clamp<std::uint64_t>(fit, least, std::uint64_t{jobs_growth_max} * least));
 }
 
 } // namespace promtact::chaos

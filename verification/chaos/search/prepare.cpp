@@ -70,7 +70,8 @@ Result<SearchReport> search(const SearchOptions& options) {
     file.allow_length(options.longest_run);
     std::error_code unknown; // the sizes are then the largest number
     file.limit_padding(padding_that_fits(
-        file.plan(), jobs_at_start(options.jobs, file.has_own_data()),
+        file.plan(),
+        jobs_at_start(options.jobs, file.has_own_data()) * (options.jobs > 0 ? 1 : jobs_growth_max),
         available_memory().value_or(UINT64_MAX),
         std::filesystem::space(options.run.out, unknown).available));
     PROMTACT_TRY_ASSIGN(

@@ -66,8 +66,9 @@ class Searcher {
     Result<SearchReport> run(const Result<void>& power) {
         if (report_.verdict != Verdict::pass) return report_;
         options_.run.progress(format_text(
-            "{}: searching with {} in each run, {} at once", report_.name,
+            "{}: searching with {} in each run, {}{} at once", report_.name,
             only_points() ? "one fault" : format_text("up to {} random faults", options_.faults),
+            options_.jobs == 0 && jobs_least_ > 1 ? "at least " : "",
             strings::counted(trials_.jobs(), "run")));
         if (!listed_ && std::ranges::count(kinds_, Effect::power, &Kind::effect) > 0) {
             options_.run.progress(
@@ -87,13 +88,13 @@ class Searcher {
             while (trials_.in_flight() < trials_.jobs() && may_start())
                 unconfirmed_.empty() ? start_run() : start_confirmation();
             if (trials_.in_flight() == 0) break;
+            const std::size_t ran = trials_.in_flight();
             PROMTACT_TRY_ASSIGN(TrialRun trial, trials_.next());
-            least_kib_ = std::min(least_kib_, HostUse::now().available_kib);
             PROMTACT_TRY(finish(trial));
+            use_headroom(ran);
         }
         trials_.cancel();
         note_stale_entries();
-        use_headroom();
         for (const Found& one : found_)
             PROMTACT_TRY(reduce(on_ext4_ ? *on_ext4_ : file_, one));
         for (const Found& one : in_model_) {
@@ -136,12 +137,20 @@ class Searcher {
         return fresh;
     }
 
-    // If fewer clusters ran than there are jobs, the samples say too little.
-    void use_headroom() {
-        if (options_.jobs > 0 || started_ < trials_.jobs()) return;
+    // Runs differ in their load, so the number of jobs follows the last few seconds. A shorter
+    // sample may show only the startup or the teardown of a cluster.
+    void use_headroom(std::size_t ran) {
+        constexpr std::chrono::seconds sample_min{3};
         HostUse after = HostUse::now();
-        after.available_kib = least_kib_;
-        trials_.set_jobs(jobs_that_fit(trials_.jobs(), before_, after));
+        after.available_kib = least_kib_ = std::min(least_kib_, after.available_kib);
+        if (options_.jobs > 0 || ran < jobs_least_ || sample_.elapsed() < sample_min) return;
+        const std::uint32_t fit =
+            jobs_that_fit(jobs_least_, static_cast<std::uint32_t>(ran), before_, after);
+        trials_.set_jobs(std::max(fit, static_cast<std::uint32_t>(trials_.in_flight())));
+        report_.jobs = std::max(report_.jobs, fit);
+        after.available_kib = before_.available_kib;
+        before_ = after;
+        sample_ = {};
     }
 
     [[nodiscard]] std::filesystem::path path_of(const Found& found, bool first) const {
@@ -659,6 +668,8 @@ class Searcher {
                               !std::ranges::contains(seen_.left_out, "power");
     SearchReport report_{};
     Stopwatch watch_{};
+    std::uint32_t jobs_least_ = trials_.jobs();
+    Stopwatch sample_{}; // runs since `before_` was taken
     HostUse before_ = HostUse::now();
     std::uint64_t least_kib_ = before_.available_kib;
     std::size_t broken_in_a_row_ = 0;

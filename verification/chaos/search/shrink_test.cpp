@@ -98,12 +98,14 @@ TEST(ChaosShrink, TheLastFaultsBeforeTheEvidenceTakeOneRunEach) {
 
 TEST(ChaosShrink, AddsJobsOnlyOnAHostWithSpareTimeAndMemory) {
     const HostUse before{0, 0, 1000};
-    EXPECT_EQ(jobs_that_fit(2, before, {10, 100, 950}), 4U);
-    EXPECT_EQ(jobs_that_fit(2, before, {50, 100, 950}), 3U);
-    EXPECT_EQ(jobs_that_fit(2, before, {99, 100, 950}), 2U);
-    EXPECT_EQ(jobs_that_fit(2, before, {10, 100, 600}), 2U);
-    EXPECT_EQ(jobs_that_fit(1, before, {10, 100, 950}), 1U);
-    EXPECT_EQ(jobs_that_fit(2, {}, {}), 2U);
+    EXPECT_EQ(jobs_that_fit(2, 2, before, {10, 100, 950}), 4U);
+    EXPECT_EQ(jobs_that_fit(2, 2, before, {50, 100, 950}), 3U);
+    EXPECT_EQ(jobs_that_fit(2, 2, before, {99, 100, 950}), 2U);
+    EXPECT_EQ(jobs_that_fit(2, 2, before, {10, 100, 600}), 2U);
+    EXPECT_EQ(jobs_that_fit(1, 1, before, {10, 100, 950}), 1U);
+    EXPECT_EQ(jobs_that_fit(2, 2, {}, {}), 2U);
+    EXPECT_EQ(jobs_that_fit(2, 4, before, {10, 100, 950}), 4U);
+    EXPECT_EQ(jobs_that_fit(2, 4, before, {99, 100, 950}), 3U);
 }
 
 TEST(ChaosShrink, AddsNoJobsInAContainerThatIsHalfFull) {
@@ -118,7 +120,7 @@ TEST(ChaosShrink, AddsNoJobsInAContainerThatIsHalfFull) {
     const std::uint64_t after = HostUse::now(host.roots()).available_kib;
     EXPECT_EQ(before, 2000U);
     EXPECT_EQ(after, 1000U);
-    EXPECT_EQ(jobs_that_fit(2, {0, 0, before}, {10, 100, after}), 2U);
+    EXPECT_EQ(jobs_that_fit(2, 2, {0, 0, before}, {10, 100, after}), 2U);
 }
 
 TEST(ChaosShrink, FindsThatNoFaultIsNeeded) {

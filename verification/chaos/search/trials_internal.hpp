@@ -132,8 +132,12 @@ std::uint32_t jobs_at_start(std::uint32_t asked, bool own_data);
 std::uint64_t
 padding_that_fits(const Plan& plan, std::uint32_t jobs, std::uint64_t memory, std::uint64_t space);
 
-/// How many runs fit, up to twice the `jobs` that ran between the two samples.
-/// `after` has the least memory that was available meanwhile.
-std::uint32_t jobs_that_fit(std::uint32_t jobs, const HostUse& before, const HostUse& after);
+/// Most clusters mainly wait, so a search may run this many times the jobs that it starts with.
+constexpr std::uint32_t jobs_growth_max = 2;
+
+/// How many runs fit, if a search started with `least` jobs and had `ran` between the two samples.
+/// `before` has the memory that was available at its start, and `after` the least since.
+[[nodiscard]] std::uint32_t
+jobs_that_fit(std::uint32_t least, std::uint32_t ran, const HostUse& before, const HostUse& after);
 
 } // namespace promtact::chaos
