@@ -15,6 +15,7 @@ import math
 import os
 import platform
 import shutil
+import signal
 import statistics
 import struct
 import sys
@@ -155,6 +156,8 @@ def parse(bugs: dict[str, Bug]) -> argparse.Namespace:
 
 
 def main() -> int:
+    # A shell's background job ignores SIGINT, and the searches would inherit that and never stop.
+    signal.signal(signal.SIGINT, signal.default_int_handler)
     try:
         bugs = load_all()
     except ValueError as problem:
