@@ -43,6 +43,7 @@ class Bug(NamedTuple):
     schedule: Json  # merged over the scenario, it shows the bug
     logged: Sequence[str] = ()  # regular expressions for the logs of that run
     power: bool = False  # whether a power cut causes it
+    syncs: bool = True  # if not, any power cut loses writes, so its default search leaves them out
     known: bool = False  # whether it was used while the search was developed
 
     def shown_by(self, run: Path) -> bool:

@@ -53,13 +53,15 @@ def perform(step: str, runner: Runner, options: argparse.Namespace) -> Json:
         saved = cluster_table.saved_failure(results)
         return {"saved": saved,
                 "outcomes": runner.repeat(runner.folder.parent / saved["file"]) if saved else []}
+    flags = [] if runner.bug.syncs else ["--weights", "power=0"]
     if step == "fixed":
-        return runner.search(SEEDS[0])
+        return runner.search(SEEDS[0], *flags)
     kind, _, seed = step.rpartition("-")
     if kind == "uniform":
         return runner.search(int(seed), "--weights", "uniform")
     first = not cluster_table.saved_failure(results | {step: {}})
-    return runner._replace(shrink_seconds=options.shrink_seconds if first else 0).search(int(seed))
+    runner = runner._replace(shrink_seconds=options.shrink_seconds if first else 0)
+    return runner.search(int(seed), *flags)
 
 
 @contextlib.contextmanager
