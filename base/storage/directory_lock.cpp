@@ -74,6 +74,22 @@ Result<void> sync_ancestors(int directory) {
     }
 }
 
+Result<UniqueFd> lock_data_directory(const std::string& path, bool create) {
+    std::error_code failure;
+    if (create && std::filesystem::create_directories(path, failure))
+        std::filesystem::permissions(path, std::filesystem::perms::owner_all, failure);
+    if (failure) return Error::from_errno(failure.value(), "create data directory " + path);
+    UniqueFd directory(::open(path.c_str(), directory_flags));
+    if (!directory) return Error::from_errno(errno, "open data directory " + path);
+    const auto locked =
+        lock_descriptor(directory.get(), LockMode::exclusive, std::chrono::milliseconds(500));
+    if (!locked && locked.error().code != Errc::busy) return locked.error();
+    if (!locked)
+        return Error{Errc::busy, 0, "data directory " + path + " is in use by another process"};
+    if (create) PROMTACT_TRY(sync_ancestors(directory.get()));
+    return directory;
+}
+
 Result<void> claim_directory(int directory, DirectoryLocks& held) {
     PROMTACT_TRY_ASSIGN(const InodeId id, inode_id(directory));
     for (const auto& lock : held) {

@@ -23,12 +23,14 @@ endif()
 promtact_library(sim_main UNIT engine/sim SOURCES commands/build_identity.cpp commands/captured.cpp
   commands/case_cache.cpp commands/command_common.cpp commands/exhaustive.cpp commands/program_arguments.cpp
   commands/regress.cpp commands/replay.cpp commands/search_text.cpp commands/shard.cpp commands/shrink.cpp
+  commands/serve.cpp serve/chaos.cpp serve/client.cpp serve/data_files.cpp serve/deployment.cpp serve/network.cpp
+  serve/node_server.cpp serve/packets.cpp serve/server.cpp
   commands/sim_main.cpp commands/simulate.cpp commands/sweep.cpp commands/sweep_ending.cpp commands/sweep_flags.cpp
   commands/sweep_text.cpp determinism/heap_shuffle.cpp determinism/host_inputs.cpp determinism/twin.cpp
   exhaustive/search.cpp exhaustive/search_bounds.cpp exhaustive/search_file.cpp node/calls.cpp node/cluster.cpp
   node/directory_tree.cpp node/disk.cpp node/fiber.cpp node/files.cpp node/host.cpp node/invariants.cpp
   node/later_answers.cpp node/outcomes.cpp node/progress.cpp node/read_coverage.cpp node/recovery.cpp node/reports.cpp
-  node/server.cpp sweep/nodes_down.cpp sweep/instrumentation.cpp
+  sweep/nodes_down.cpp sweep/instrumentation.cpp
   program/audit.cpp program/audit_cache.cpp program/child.cpp program/confinement.cpp program/escapes.cpp
   program/failure_text.cpp program/modules.cpp program/node.cpp program/own_workload.cpp program/packages.cpp
   program/plain_json.cpp program/protocol.cpp program/run.cpp program/wire.cpp report/folds.cpp
@@ -44,7 +46,8 @@ promtact_library(sim_main UNIT engine/sim SOURCES commands/build_identity.cpp co
   supervisor/operator.cpp supervisor/quiet.cpp supervisor/session.cpp supervisor/supervisor.cpp sweep/coverage.cpp
   sweep/failure_groups.cpp sweep/mixed_faults.cpp sweep/pursuit.cpp sweep/slow_network.cpp sweep/strategy.cpp
   sweep/sweep.cpp sweep/sweep_file.cpp sweep/sweep_worker.cpp sweep/undecided_seeds.cpp ${embedded}
-  DEPENDS promtact::cli promtact::consistency promtact::engine promtact::lin promtact::scenario promtact::trace)
+  DEPENDS promtact::cli promtact::consistency promtact::engine promtact::lin promtact::scenario promtact::trace
+  PRIVATE promtact::wire Threads::Threads)
 if(TARGET promtact_sim_main)
   target_include_directories(promtact_sim_main PRIVATE "${CMAKE_CURRENT_SOURCE_DIR}")
   # It defines functions of the C library.
@@ -72,6 +75,8 @@ promtact_test(sim_node FILES node/node_test.cpp node/coverage_test.cpp node/asyn
   DEPENDS promtact::sim_main)
 promtact_test(sim_models FILES run/model_test.cpp report/readable_test.cpp DEPENDS promtact::sim_main)
 promtact_test(sim_connections FILES node/connected_node_test.cpp node/encoding_test.cpp DEPENDS promtact::sim_main)
+promtact_test(sim_serve WAITS FILES serve/packets_test.cpp serve/server_test.cpp
+  DEPENDS promtact::sim_main promtact::wire)
 if(PROMTACT_TOOLS AND NOT PROMTACT_SANITIZE)
   foreach(suite IN ITEMS Launchers OpenMpi)
     promtact_script_test(Shards.${suite} LABELS unit script sim
@@ -86,7 +91,7 @@ if(PROMTACT_TOOLS AND NOT PROMTACT_SANITIZE)
 endif()
 promtact_test(sim_program FILES program/wire_test.cpp program/build_identity_test.cpp DEPENDS promtact::sim_main)
 promtact_fuzz(sim program/answer_fuzz.cpp DEPENDS promtact::sim_main)
-promtact_fuzz(sim node/server_fuzz.cpp DEPENDS promtact::sim_main)
+promtact_fuzz(sim serve/packet_fuzz.cpp DEPENDS promtact::sim_main promtact::wire)
 if(PROMTACT_TOOLS AND NOT PROMTACT_SANITIZE)
   promtact_script_test(NodeProgram.AuditCache LABELS unit script sim
     COMMAND python3 -B engine/sim/program/audit_cache_test.py "$<TARGET_FILE:promtact>")
@@ -119,7 +124,7 @@ if(TARGET promtact_sim_main AND PROMTACT_TESTS)
   promtact_use(PRIVATE sim_node_fixture promtact::sim_main)
   target_include_directories(sim_node_fixture PRIVATE "${CMAKE_CURRENT_BINARY_DIR}")
   if(NOT PROMTACT_SANITIZE)
-    foreach(suite IN ITEMS PlainSweep Properties OwnModel Faults NodeProgram)
+    foreach(suite IN ITEMS PlainSweep Properties OwnModel Faults Commands)
       promtact_script_test(CppNode.${suite} LABELS unit script sim
         COMMAND python3 -B engine/sim/node/features_test.py "$<TARGET_FILE:sim_node_fixture>" ${suite})
     endforeach()
@@ -136,6 +141,8 @@ if(TARGET promtact_sim_main AND PROMTACT_TESTS)
       COMMAND python3 -B engine/sim/sweep/instrumentation_test.py "$<TARGET_FILE:sim_instrumented_fixture>"
               "$<TARGET_OBJECTS:sim_instrumented_fixture>")
   endif()
+  promtact_executable(sim_ring_node SOURCES testing/ring_node.cpp DEPENDS promtact::sim_main)
+  set_target_properties(sim_ring_node PROPERTIES EXCLUDE_FROM_ALL TRUE)
   add_executable(sim_page_fixture testing/page_fixture.cpp)
   promtact_test_settings(sim_page_fixture)
   promtact_use(PRIVATE sim_page_fixture promtact::sim_main)

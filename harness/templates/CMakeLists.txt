@@ -10,7 +10,7 @@ set(source_of_nodejs/scenario.json asyncio/scenario.json)
 foreach(file IN ITEMS cluster/CMakeLists.txt cluster/README.md cluster/cluster.hpp cluster/main.cpp cluster/protocol.hpp
         cluster/protocol_test.cpp cluster/run.hpp cluster/scenario.json
         register/CMakeLists.txt register/README.md register/main.cpp register/register.hpp
-        register/scenario.json
+        register/cluster.json register/scenario.json
         python/README.md python/node.py python/scenario.json
         rust/Cargo.toml rust/README.md rust/scenario.json rust/src/main.rs rust/src/promtact.rs
         rust/src/promtact/files.rs rust/src/promtact/serve.rs

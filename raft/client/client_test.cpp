@@ -12,13 +12,13 @@
 #include <gtest/gtest.h>
 
 #include <promtact/client/client.hpp>
-
-#include "dial.hpp"
+#include <promtact/wire/sockets.hpp>
 
 namespace promtact::client {
 namespace client_test {
 
 using namespace std::chrono_literals;
+using wire::connect_to_any;
 
 /// A listener on 127.0.0.`host`. Port 0 is replaced by the one that it got.
 UniqueFd listen_at(std::uint32_t host, std::uint16_t& port, int backlog) {

@@ -17,7 +17,7 @@ promtact_library(raft_service UNIT raft/service SOURCES disk/backup.cpp disk/cop
   disk/plain_files.cpp disk/private_tmp.cpp disk/rebuild.cpp disk/salvage.cpp disk/store_files.cpp
   disk/thread_storage.cpp disk/witness_file.cpp machine/application_machine.cpp machine/capacity.cpp
   machine/hosted_machine.cpp machine/key_value_machine.cpp machine/state.cpp machine/worker.cpp net/client_ring.cpp
-  net/connection.cpp net/credentials.cpp net/embedded_server.cpp net/http.cpp net/peers.cpp net/server.cpp
+  net/connection.cpp net/embedded_server.cpp net/http.cpp net/peers.cpp net/server.cpp
   replica/admission.cpp replica/application_report.cpp replica/digest_watch.cpp replica/execution.cpp
   replica/fork_watch.cpp replica/founding.cpp replica/handover.cpp replica/health.cpp replica/instances.cpp
   replica/log_watch.cpp replica/lost_log.cpp replica/members.cpp replica/queues.cpp replica/replica.cpp

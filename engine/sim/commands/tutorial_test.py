@@ -41,8 +41,12 @@ def follow_the_page() -> None:
     for line in lines_of("sh"):
         if line.startswith("cd "):
             os.chdir(line[3:])
+            # An address of its own keeps the ports apart from those of other tests.
+            own = ".".join(map(str, (0x7F800000 + os.getpid()).to_bytes(4, "big")))
+            shell(f"sed -i s/127.0.0.1/{own}/g cluster.json")
         elif not line.startswith("promtact chaos"):
             output += shell(line, int(line.partition("# exit ")[2] or 0))
+    assert output.splitlines().count("42") == 2
     for line in lines_of("text"):
         assert re.sub("[0-9 ]", "", line) in re.sub("[0-9 ]", "", output), line
     assert "evaluations of its property: 0" not in output
@@ -101,7 +105,11 @@ with tempfile.TemporaryDirectory() as work:
     if sys.argv[2:] == ["chaos"]:
         a_real_cluster_confirms_the_bug()
         sys.exit()
-    follow_the_page()
+    try:
+        follow_the_page()
+    except BaseException:
+        subprocess.run("kill $(cat ?.pid)", shell=True, check=False)
+        raise
     fixed = SOURCE.read_text()
     a_missing_fsync_is_found(fixed)
     wrong_handlers_do_not_compile(fixed)

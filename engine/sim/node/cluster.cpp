@@ -9,7 +9,7 @@
 #include "invariants_internal.hpp"
 #include "read_coverage_internal.hpp"
 #include "recovery_internal.hpp"
-#include "server_internal.hpp"
+#include "serve/node_server_internal.hpp"
 #include "supervisor/supervisor_internal.hpp"
 
 namespace promtact::sim::detail {
@@ -389,9 +389,7 @@ Protocol erased_protocol(
     const auto parts = std::make_shared<const Parts<NodeCluster>>(parts_of(make, all));
     Protocol erased = protocol(name, *parts);
     erased.start = [parts](const Case& run) { return start_nodes(parts, run); };
-    erased.serve = [=] {
-        return serve_node({name, make, options, all->settings, encodes_messages});
-    };
+    erased.serve = ServedProtocol{name, make, options, all->settings, encodes_messages};
     if (options.tolerates)
         erased.tolerates = [all](const Scenario& one) { return tolerated_nodes(*all, one); };
     if (options.operations.empty()) return erased;

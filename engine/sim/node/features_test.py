@@ -161,49 +161,56 @@ class Faults(Nodes):
         self.sweep("pass\n", "appender", "--strategy random", 5, nodes=1, faults=full)
 
 
-class NodeProgram(Nodes):
-    """The simulator takes the place of a real cluster, and audits each answer."""
+class Commands(Nodes):
+    """The commands of a deployed node. The tutorial's test runs 3 of them."""
 
-    def served(self, verdict, name, **fields):
-        return self.sweep(verdict, "program." + name, f"-- {FIXTURE} node --protocol {name}", 4,
-                          **fields)
+    def setUp(self) -> None:
+        super().setUp()
+        host = ".".join(map(str, (0x7F800000 + os.getpid()).to_bytes(4, "big")))
+        node = {"id": 1, "peer": f"{host}:7101", "client": f"{host}:7201", "dataDir": "data"}
+        (self.home / "cluster.json").write_text(json.dumps({"nodes": [node]}))
 
-    def test_without_arguments_it_serves_its_first_protocol(self):
-        self.sweep("pass\n", "program.abd", f"-- {FIXTURE}", 4, workload=CLIENTS,
-                   faults=TEMPLATE["faults"])
-        self.assertEqual(self.call(input="").returncode, 2)
+    def expect(self, words: str, code: int, text: str = "") -> None:
+        done = self.call(*words.split(), input="")
+        self.assertEqual(done.returncode, code, done.stdout)
+        self.assertIn(text, done.stdout)
 
-    def test_operations_and_own_crashes(self):
-        crash = [{"do": "crash-in-write", "start": 50}]
-        fields = {"nodes": 1, "workload": {"clients": 2}, "operations": crash}
-        self.served("pass", "cell", **fields)
-        self.served("fail", "cell", bug=2,
-                    **{**fields, "operations": [{**crash[0], "every": 20, "end": 300}]})
+    def serve(self) -> "subprocess.Popen[str]":
+        server = self.enterContext(subprocess.Popen(
+            [FIXTURE, "serve", "--id", "1", "--protocol", "cell"], cwd=self.home, text=True,
+            stderr=subprocess.PIPE))
+        self.addCleanup(server.kill)
+        self.assertIn("serving", server.stderr.readline())
+        return server
 
-    def test_members_agree_and_observe(self):
-        fields = {"nodes": 5, "operations": [{"do": "add", "nodes": 4, "start": 20},
-                                             {"do": "remove", "nodes": 2, "start": 40}],
-                  "settings": {"members": 3}}
-        self.served("pass", "tallies", **fields)
-        self.served("fail: one configuration per version", "tallies", bug=3, **fields)
-        self.served("stuck: one configuration", "tallies", bug=4, **fields)
+    def test_a_node_serves_from_its_directory_and_survives_a_kill(self) -> None:
+        self.expect("serve --id 1 --protocol cell", 3, "run `init`")
+        self.expect("init --id 1 --protocol cell", 0)
+        self.expect("init --id 1 --protocol cell", 3, "is not empty")
+        server = self.serve()
+        self.expect("client read 1", 3, "no such key")
+        self.expect("client cas 1 5", 0, "ok")
+        self.expect("client cas 1 4 6 --json", 3, '{"status":"mismatch","value":null}')
+        self.expect("client cas 1 5 7", 0, "ok")
+        self.expect("client write 1 x", 2, "decimal numbers")
+        server.kill()
+        server.wait()
+        server = self.serve()
+        self.expect("client read 1 --json", 0, '{"status":"ok","value":"7"}')
+        server.terminate()
+        self.assertEqual(server.wait(), 0)
 
-    def test_connections_and_a_message_that_encodes_itself(self):
-        self.served("pass", "set", workload={"type": "set", "clients": 2, "end": 40})
+    def test_bad_usage_is_named(self) -> None:
+        for words, text in (("serve", "--id is required"), ("serve --id 2", "has no node 2"),
+                            ("serve --id 1 --set bug", "NAME=NUMBER"), ("client write 1", "KEY"),
+                            ("client -c missing.json read 1", "missing.json"),
+                            ("node", "only `promtact chaos`"), ("", "serve")):
+            self.expect(words, 2, text)
 
     def test_a_message_without_an_encoding_gets_advice(self):
         done = self.call("node", "--protocol", "unencoded", input="")
         self.assertEqual(done.returncode, 2)
         self.assertIn("std::string encode() const", done.stdout)
-
-    def test_bad_events_are_refused(self):
-        start = '{"event":"start","seq":1,"now":1,"node":1,"nodes":3,"workload":"register"}\n'
-        for lines, cause in (("{", "event:1:"), ('{"event":"timer"}', "must be start"),
-                             ('{"event":"start","node":4,"nodes":3}', "names no node"),
-                             (start + '{"event":"message","from":2,"body":"AA=="}', "decoded")):
-            done = self.call("node", input=lines + "\n")
-            self.assertEqual(done.returncode, 2)
-            self.assertIn(cause, done.stdout)
 
 
 if __name__ == "__main__":

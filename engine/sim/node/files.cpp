@@ -8,6 +8,7 @@
 #include <promtact/base/text/format.hpp>
 
 #include "host_internal.hpp"
+#include "serve/node_server_internal.hpp"
 
 namespace promtact::sim {
 namespace detail {
@@ -243,6 +244,7 @@ bool NodeHost::load_files() {
 } // namespace detail
 
 std::error_code NodeBase::try_io(const std::function<void()>& io) {
+    if (host_.world_.server != nullptr) return host_.world_.server->try_io(io);
     return host_.try_io(io);
 }
 

@@ -11,7 +11,7 @@
 
 #include "host_internal.hpp"
 #include "invariants_internal.hpp"
-#include "server_internal.hpp"
+#include "serve/node_server_internal.hpp"
 #include "supervisor/kills_internal.hpp"
 #include "sweep/coverage_internal.hpp"
 
@@ -196,11 +196,6 @@ void NodeHost::construct() {
     ++incarnation_;
     starting_host = this;
     node_ = world_.make();
-}
-
-void NodeHost::enter(const std::function<void()>& handler) {
-    const Entered entered(*this);
-    handler();
 }
 
 void NodeHost::run_arrived(engine::Outbox<NodeMessage>& outbox) {
@@ -405,7 +400,7 @@ void NodeBase::reply(const Request& request, std::optional<std::uint64_t> value)
 void NodeBase::reply_cas(const Request& request, bool swapped) {
     if (request.command != Command::compare_and_set)
         return host_.misuse("reply_cas() to a request that is no compare-and-set");
-    if (host_.world_.server != nullptr) return host_.world_.server->reply_cas(request, swapped);
+    if (host_.world_.server != nullptr) return host_.world_.server->reply_with(request, swapped);
     host_.effects_.emplace_back(
         engine::ClientAnswer{.client = request.client, .id = request.id, .succeeded = swapped});
 }

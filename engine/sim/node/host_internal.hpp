@@ -227,8 +227,6 @@ class NodeHost final : public Files, private VirtualHost {
     void run_queued(engine::Outbox<NodeMessage>& outbox, bool ran);
     void start();
     void construct();
-    /// For a NodeServer: calls the handler, and leaves its effects queued.
-    void enter(const std::function<void()>& handler);
     [[nodiscard]] bool receive(NodeId from, std::string_view bytes) {
         return node_->receive_encoded(from, bytes);
     }

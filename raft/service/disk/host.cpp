@@ -176,19 +176,7 @@ class SystemHost final : public Host {
     }
 
     Result<UniqueFd> lock_directory(const std::string& path, bool create) override {
-        std::error_code failure;
-        if (create && std::filesystem::create_directories(path, failure))
-            std::filesystem::permissions(path, std::filesystem::perms::owner_all, failure);
-        if (failure) return Error::from_errno(failure.value(), "create data directory " + path);
-        UniqueFd directory(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-        if (!directory) return Error::from_errno(errno, "open data directory " + path);
-        const auto locked =
-            lock_descriptor(directory.get(), LockMode::exclusive, std::chrono::milliseconds(500));
-        if (!locked && locked.error().code != Errc::busy) return locked.error();
-        if (!locked)
-            return Error{Errc::busy, 0, "data directory " + path + " is in use by another process"};
-        if (create) PROMTACT_TRY(sync_ancestors(directory.get()));
-        return directory;
+        return lock_data_directory(path, create);
     }
     [[nodiscard]] bool exists(const std::string& path) const override {
         return file_kind(path) != FileKind::absent;

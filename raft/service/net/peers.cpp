@@ -45,8 +45,7 @@ wire::Bytes* Server::peer_buffer(std::uint64_t member, bool urgent) {
 /// Replaces silent connections. After a partition, TCP's exponential backoff would keep the old
 /// ones silent long after the network is back.
 void Server::maintain_links() {
-    const Time silence_max =
-        std::max<Time>(std::chrono::seconds(2), 4 * cluster_.election_ticks * cluster_.tick);
+    const Time silence_max = cluster_.silence_max();
     const bool ping = now_ >= next_ping_;
     if (ping) next_ping_ = now_ + silence_max / 8;
     for (const auto& [member, link] : links_) {

@@ -15,6 +15,7 @@
 #include <promtact/base/host/kernel_text.hpp>
 #include <promtact/base/os/log.hpp>
 #include <promtact/base/text.hpp>
+#include <promtact/wire/sockets.hpp>
 
 #include "disk/private_tmp.hpp"
 
@@ -77,7 +78,7 @@ Result<void> Server::open() {
     if (self == nullptr) return bad_option("the cluster file has no node " + id);
     if (cluster_.tls) {
         PROMTACT_TRY_ASSIGN(
-            tls_, Credentials::open({cluster_.tls->ca, self->cert, self->key}, options_.id));
+            tls_, wire::Credentials::open({cluster_.tls->ca, self->cert, self->key}, options_.id));
     }
     if (options_.handle_signals) {
         signals_.emplace(io_, SIGTERM, SIGINT, SIGHUP);
@@ -163,39 +164,21 @@ Result<void> Server::listen(Port port, const std::string& text) {
     PROMTACT_TRY_ASSIGN(const wire::Address address, wire::parse_address(text));
     const wire::NodeConfig& self = *cluster_.find(options_.id);
     const std::string& bind = port == Port::peer && self.bind.empty() ? self.peer_bind : self.bind;
-    std::error_code error;
-    const auto found = Tcp::resolver(io_).resolve(
-        bind.empty() ? address.host : bind, std::to_string(address.port),
-        Tcp::resolver::numeric_service, error);
-    for (const auto& entry : found) {
-        const Tcp::endpoint endpoint = entry.endpoint();
-        if (port != Port::http && !tls_ && !cluster_.insecure &&
-            !endpoint.address().is_loopback()) {
-            return bad_option(
-                "listening on " + text + " beyond loopback needs TLS or \"insecure\"");
-        }
-        asio::basic_socket_acceptor<Tcp, Executor> acceptor(io_);
-        open_socket(acceptor, endpoint.protocol(), error);
-        if (!error) acceptor.set_option(Socket::reuse_address(true), error);
-        if (!error) acceptor.bind(endpoint, error);
-        if (!error) acceptor.listen(Socket::max_listen_connections, error);
-        if (error == asio::error::address_in_use) break;
-        if (error) continue;
-        listeners_.push_back({port, std::move(acceptor), endpoint.protocol()});
-        if (port != Port::http && bind.empty() && !address.is_loopback() &&
-            endpoint.address().is_loopback()) {
-            const std::string warning = address.host + " resolves to the loopback address " +
-                                        endpoint.address().to_string() +
-                                        " here, so other hosts cannot connect; set \"bind\" or "
-                                        "correct /etc/hosts";
-            log_event(
-                LogLevel::warn, "listening on loopback only",
-                {{"address", text}, {"reason", warning}});
-            if (port == Port::peer) loopback_name_ = warning;
-        }
+    PROMTACT_TRY_ASSIGN(
+        wire::Listening opened,
+        wire::listen_on(text, bind, port == Port::http || tls_ || cluster_.insecure));
+    const Tcp protocol = opened.host.contains(':') ? Tcp::v6() : Tcp::v4();
+    listeners_.push_back({port, {io_.get_executor(), protocol, opened.socket.release()}, protocol});
+    if (port == Port::http || !bind.empty() || address.is_loopback() ||
+        !wire::Address{opened.host}.is_loopback())
         return {};
-    }
-    return bad_option("cannot listen on " + text + ": " + error.message());
+    const std::string warning = address.host + " resolves to the loopback address " + opened.host +
+                                " here, so other hosts cannot connect; set \"bind\" or correct "
+                                "/etc/hosts";
+    log_event(
+        LogLevel::warn, "listening on loopback only", {{"address", text}, {"reason", warning}});
+    if (port == Port::peer) loopback_name_ = warning;
+    return {};
 }
 
 void Server::accept(Listener& listener) {

@@ -21,12 +21,12 @@
 #include <sys/socket.h>
 
 #include <promtact/base/unique_fd.hpp>
+#include <promtact/wire/credentials.hpp>
 #include <promtact/wire/lookup.hpp>
 #ifdef PROMTACT_SERVICE_URING
 #include <promtact/uring/socket_ring.hpp>
 #endif
 
-#include "net/credentials.hpp"
 #include "replica/node.hpp"
 
 #include <asio/io_context.hpp>
@@ -42,9 +42,9 @@ using Executor = asio::io_context::executor_type;
 using Tcp = asio::ip::tcp;
 using Socket = asio::basic_stream_socket<Tcp, Executor>;
 
-/// Opens a non-blocking socket or acceptor. Asio's own open() and accept() leave theirs to every
+/// Opens a non-blocking socket. Asio's own open() and accept() leave theirs to every
 /// program that the application starts, which then keeps the member's ports busy.
-void open_socket(auto& socket, Tcp protocol, std::error_code& error) {
+inline void open_socket(Socket& socket, Tcp protocol, std::error_code& error) {
     UniqueFd fd(::socket(protocol.family(), SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
     if (!fd) return error.assign(errno, asio::system_category());
     socket.assign(protocol, fd.get(), error);
@@ -208,7 +208,7 @@ class Server final : public Network {
     asio::io_context io_{1};
     asio::steady_timer timer_{io_};
     std::optional<asio::signal_set> signals_{};
-    std::optional<Credentials> tls_{};
+    std::optional<wire::Credentials> tls_{};
     std::string loopback_name_{};      // a warning, if our peer host name resolves to loopback
     bool hidden_from_clients_ = false; // so does the client host, and the cluster spans hosts
     std::list<Listener> listeners_{};

@@ -13,9 +13,9 @@
 #include <promtact/base/os/process.hpp>
 #include <promtact/base/os/read_file.hpp>
 #include <promtact/base/text.hpp>
+#include <promtact/wire/credentials.hpp>
 
 #include "fixture_internal.hpp"
-#include "net/credentials.hpp"
 #include "test_paths.hpp"
 
 namespace promtact::service {
@@ -307,7 +307,7 @@ TEST_F(ServiceTls, SighupWithoutTlsIsHarmless) {
 
 TEST_F(ServiceTls, ACertificateThatPeersWouldRefuseIsRefusedAtStartAndAtReload) {
     sh("authority ca; member 1 ca -addext extendedKeyUsage=serverAuth,clientAuth");
-    auto credentials = *Credentials::open(files("m1"), 1);
+    auto credentials = *wire::Credentials::open(files("m1"), 1);
     const std::int64_t expiry = credentials.context().expiry();
     for (const auto& [script, role] : std::vector<std::pair<std::string, std::string>>{
              {"member 1 ca -days 9 -addext extendedKeyUsage=serverAuth", "connect to peers"},
@@ -318,7 +318,7 @@ TEST_F(ServiceTls, ACertificateThatPeersWouldRefuseIsRefusedAtStartAndAtReload) 
               "connect to peers"}}) {
         SCOPED_TRACE(script);
         sh(script);
-        const auto started = Credentials::open(files("m1"), 1);
+        const auto started = wire::Credentials::open(files("m1"), 1);
         ASSERT_FALSE(started);
         EXPECT_THAT(started.error().context, HasSubstr(role));
         skip_log();
@@ -339,7 +339,7 @@ TEST_F(ServiceTls, AnEncryptedKeyIsNamedAsTheCause) {
 
 TEST_F(ServiceTls, ExpiryIsAnnouncedAndRenewedFilesAreTakenUnasked) {
     sh("authority ca; member 1 ca -days 40");
-    auto credentials = *Credentials::open(files("m1"), 1);
+    auto credentials = *wire::Credentials::open(files("m1"), 1);
     const std::int64_t expiry = credentials.context().expiry();
     credentials.watch(expiry - 31 * 86'400);
     EXPECT_EQ(log, "");

@@ -17,6 +17,10 @@ namespace {
 using history::Function;
 using history::Outcome;
 
+// After its own node has rejected a request, a client sends so many to the leader. The next one
+// shows whether that node has begun to serve, rightly or not.
+constexpr unsigned to_leader_max = 19;
+
 struct Answered {
     Outcome outcome = Outcome::info;
     std::string error{};
@@ -207,10 +211,12 @@ class HubClient final : public workload::Client {
     Result<Answered> ask(const Query& query, history::Operation& record) {
         const Phase phase = routing_.phase;
         if (std::exchange(phase_, phase) != phase || phase == Phase::direct) next_ = node_;
+        if (phase == Phase::direct) follow_leader();
         record.node = std::to_string(next_);
         if (number_ == 0) number_ = hub_.new_client();
         const std::uint64_t begin_ns = now_ns();
-        Response response = hub_.call(next_, number_, query);
+        const std::uint32_t asked = next_;
+        Response response = hub_.call(asked, number_, query);
         const Response::Kind kind = response.kind;
         Result<Answered> answered = maelstrom_ && kind == Response::Kind::reply
                                         ? from_maelstrom(query, response.value, !plan_.workload)
@@ -221,8 +227,17 @@ class HubClient final : public workload::Client {
         if (answered->outcome == Outcome::info) number_ = 0;
         if (kind != Response::Kind::not_sent && kind != Response::Kind::crashed)
             route(answered->outcome, query);
+        if (asked == node_) to_leader_ = kind == Response::Kind::rejected ? to_leader_max : 0;
+        if (answered->outcome == Outcome::info) to_leader_ = 0;
         if (kind == Response::Kind::not_sent && next_ != node_) move_on();
         return answered;
+    }
+
+    // A node that claims to lead keeps its clients, since it may be deposed and serve them wrongly.
+    void follow_leader() {
+        if (to_leader_ == 0 || hub_.leader_term(node_)) return;
+        --to_leader_;
+        if (const std::uint32_t leader = hub_.leader(); leader != 0) next_ = leader;
     }
 
     void move_on() { next_ = next_ % plan_.scenario.nodes + 1; }
@@ -248,6 +263,7 @@ class HubClient final : public workload::Client {
     bool maelstrom_;
     std::uint64_t first_key_; // the simulator counts keys from 1
     std::uint64_t number_ = 0;
+    unsigned to_leader_ = 0; // requests until node_ gets one again
     Phase phase_ = Phase::startup; // of the last request
     bool silent_ = false;          // node_ left the outcome of its last request unknown
 };

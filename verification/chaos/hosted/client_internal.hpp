@@ -15,9 +15,9 @@
 
 namespace promtact::chaos::hosted {
 
-/// `direct`: a request is for its own node only, as under the faults. In the other phases the
-/// driver repeats a request until it succeeds, so a client goes on to the next node if its own
-/// does not serve clients.
+/// `direct`: a request is for its own node, as under the faults, or for the reported leader if that
+/// node rejects requests. In the other phases the driver repeats a request until it succeeds, so a
+/// client goes on to the next node if its own does not serve clients.
 enum class Phase : std::uint8_t { startup, direct, read_back };
 
 /// What the clients of a run share.

@@ -323,6 +323,16 @@ std::optional<std::uint64_t> Hub::leader_term(std::uint32_t node) {
     return host != nullptr ? host->term : std::nullopt;
 }
 
+std::uint32_t Hub::reported_leader() const {
+    const auto found = std::ranges::max_element(connections_, {}, &Connection::term);
+    return found != connections_.end() && found->term ? found->node : 0;
+}
+
+std::uint32_t Hub::leader() {
+    const std::lock_guard lock(mutex_);
+    return reported_leader();
+}
+
 std::vector<std::string> Hub::advance(std::uint64_t step, std::uint32_t leader) {
     const std::lock_guard lock(mutex_);
     offer(step, leader);
@@ -397,11 +407,8 @@ Settling Hub::watch() {
 
 std::string Hub::unfinished_operation() {
     const std::uint64_t waited_ns = ns_on<std::chrono::steady_clock>() - *healed_ns_;
-    const auto leader = std::ranges::max_element(connections_, {}, &Connection::term);
     operator_->end_run();
-    offer(
-        operator_->last_step() + 1 + waited_ns / plan_.scenario.tick_ns,
-        leader != connections_.end() && leader->term ? leader->node : 0);
+    offer(operator_->last_step() + 1 + waited_ns / plan_.scenario.tick_ns, reported_leader());
     const auto unfinished = operator_->ledger().unfinished();
     return unfinished ? format_text("an operation to finish ({})", unfinished->text) : "";
 }

@@ -42,6 +42,8 @@ class Hub {
     /// Blocks for at most the client's timeout.
     Response call(std::uint32_t node, std::uint64_t client, const Query& query);
     std::optional<std::uint64_t> leader_term(std::uint32_t node);
+    /// The node that reports the highest term; 0 if none does.
+    std::uint32_t leader();
     /// Offers the operations that are due. Returns Operator::take_news().
     std::vector<std::string> advance(std::uint64_t step, std::uint32_t leader);
     /// Requires, as do the next two: a node is ready
@@ -106,6 +108,7 @@ class Hub {
     Result<void> take_effect(Connection& from, const JsonValue& effect);
     Result<void> take_envelope(Connection& from, const JsonValue& message);
     Connection* serving(std::uint32_t node);
+    [[nodiscard]] std::uint32_t reported_leader() const;
     std::string disagreement(const std::string& property);
     void note_view(const std::string& property);
     void offer(std::uint64_t step, std::uint32_t leader);

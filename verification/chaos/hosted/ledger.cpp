@@ -66,9 +66,11 @@ Result<void> Ledger::note_property(std::uint32_t node, const JsonValue& effect) 
             Errc::format, 0,
             format_text(R"("{}" is not among the "{}" in the answer to hello)", name, list)};
     };
+    const JsonValue* given = effect.find("count");
+    const std::uint64_t count = given != nullptr ? given->integer : 1;
     if (kind == "reach") {
         if (!declared_.goals.contains(name)) return undeclared("goals");
-        ++counts_.goals[name];
+        counts_.goals[name] += count;
         return {};
     }
     if (kind == "agree") {
@@ -86,7 +88,7 @@ Result<void> Ledger::note_property(std::uint32_t node, const JsonValue& effect) 
     } else if (!field(effect, "holds").truth) {
         violate(node, name, format_text("the check failed on node {}", node));
     }
-    ++counts_.evaluations[name];
+    counts_.evaluations[name] += count;
     return {};
 }
 

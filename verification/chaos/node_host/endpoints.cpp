@@ -11,6 +11,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include <promtact/base/atomic_file.hpp>
+#include <promtact/base/bytes.hpp>
 #include <promtact/base/durations.hpp>
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/numbers.hpp>
@@ -62,8 +64,10 @@ Result<void> Endpoints::open(std::vector<std::string> command) {
     }
     PROMTACT_TRY_ASSIGN(const JsonValue first, read_json(*line, "setup"));
     setup_ = setup_in(first);
+    setup_line_ = *line;
+    command_ = std::move(command);
     PROMTACT_TRY(bind_port());
-    return start_program(std::move(command));
+    return start_program();
 }
 
 Result<void> Endpoints::bind_port() {
@@ -79,7 +83,7 @@ Result<void> Endpoints::bind_port() {
     return Error::from_errno(errno, "bind the node's UDP port");
 }
 
-Result<void> Endpoints::start_program(std::vector<std::string> command) {
+Result<void> Endpoints::start_program() {
     PROMTACT_TRY_ASSIGN(Pipe in, open_pipe());
     PROMTACT_TRY_ASSIGN(Pipe out, open_pipe());
     ::fcntl(in.write.get(), F_SETFL, O_NONBLOCK);
@@ -87,7 +91,7 @@ Result<void> Endpoints::start_program(std::vector<std::string> command) {
     output_ = LineStream(std::move(out.read));
     // Python's caches would be reported as files outside the disk.
     const process::Options options{
-        .argv = std::move(command),
+        .argv = command_,
         .environment = {"PYTHONDONTWRITEBYTECODE=1"},
         .out = out.write.get(),
         .before_exec = [input = in.read.get()] {
@@ -96,6 +100,29 @@ Result<void> Endpoints::start_program(std::vector<std::string> command) {
     PROMTACT_TRY_ASSIGN(process::Process started, process::Process::start(options));
     program_.emplace(std::move(started));
     return {};
+}
+
+Result<void> Endpoints::become_program(const std::filesystem::path& data) {
+    program_->kill();
+    std::string peers;
+    for (std::uint32_t node = 1; node <= setup_.nodes; ++node) {
+        peers += format_text(
+            R"({}"{}:{}")", node == 1 ? "" : ",", netns::Fabric::address(node).text(), peer_port);
+    }
+    const std::string launch = format_text(
+        R"({{"setup":{},"hub":{},"data":{},"peers":[{}],"disk_full":{}}}{})", setup_line_,
+        hub_.readable().fd, json_string(data.string()), peers,
+        json_string(chaos::hosted::disk_full_line), '\n');
+    PROMTACT_TRY_ASSIGN(const Pipe in, open_pipe());
+    PROMTACT_TRY(write_all(in.write.get(), bytes_of(launch), "the program's input"));
+    if (::dup2(in.read.get(), STDIN_FILENO) < 0) return Error::from_errno(errno, "dup2");
+    std::vector<char*> words;
+    for (std::string& word : command_)
+        words.push_back(word.data());
+    words.push_back(nullptr);
+    program_.reset();
+    ::execvp(words.front(), words.data());
+    return Error::from_errno(errno, "run " + command_.front());
 }
 
 void Endpoints::receive_datagrams() {

@@ -47,6 +47,10 @@ class Endpoints {
     Result<void> open(std::vector<std::string> command);
     [[nodiscard]] const Setup& setup() const { return setup_; }
 
+    /// Replaces this process with the program, which is a sim::Node and so has a host of its own.
+    /// It returns only with an error.
+    Result<void> become_program(const std::filesystem::path& data);
+
     /// Moves data, and returns false if nothing happened in time. `other` also ends the wait.
     /// Errors: the program or the hub has ended, or the program's line is too long
     Result<bool> wait(std::chrono::milliseconds time, int other = -1);
@@ -70,10 +74,12 @@ class Endpoints {
 
   private:
     Result<void> bind_port();
-    Result<void> start_program(std::vector<std::string> command);
+    Result<void> start_program();
     void receive_datagrams();
 
     Setup setup_{};
+    std::string setup_line_{};
+    std::vector<std::string> command_{};
     LineStream hub_;
     LineStream input_{};
     LineStream output_{};

@@ -5,11 +5,12 @@
 #include <algorithm>
 #include <deque>
 
+#include <promtact/base/text/base64.hpp>
 #include <promtact/base/text/format.hpp>
 #include <promtact/base/text/json_line.hpp>
+#include <promtact/sim/data_files.hpp>
 
 #include "endpoints_internal.hpp"
-#include "files_internal.hpp"
 
 namespace promtact::node_host {
 namespace {
@@ -60,15 +61,23 @@ class NodeProgram {
 
     Result<void> start(const std::filesystem::path& data) {
         PROMTACT_TRY_ASSIGN(const auto hello, station_.ask_program(sim::program::hello_event));
+        if (hello == sim::program::own_host_answer) return station_.become_program(data);
         if (const auto valid = sim::program::read_hello(hello); !valid)
             return bad_answer(sim::program::hello_event, hello, valid.error());
-        PROMTACT_TRY_ASSIGN(const std::string files, files_.open(data));
+        PROMTACT_TRY(files_.open(data));
+        PROMTACT_TRY_ASSIGN(const auto stored, files_.read_all());
+        std::string files;
+        for (const auto& [name, bytes] : stored) {
+            files += format_text(
+                R"({}{}:"{}")", files.empty() ? "" : ",", json_string(name),
+                strings::to_base64(bytes));
+        }
         station_.tell_hub("hello", hello);
         std::optional<std::string> event;
         while (!(event = station_.from_hub()))
             PROMTACT_TRY(station_.wait(std::chrono::seconds(1)));
         read_clock();
-        PROMTACT_TRY(handle({"start", format_text(R"({},"files":{})", members_of(*event), files)}));
+        PROMTACT_TRY(handle({"start", format_text(R"({},"files":{{{}}})", members_of(*event), files)}));
         station_.tell_hub("started");
         return {};
     }
@@ -200,7 +209,7 @@ class NodeProgram {
 
     Endpoints& station_;
     const Setup& setup_;
-    Files files_{};
+    sim::program::DataFiles files_{};
     std::uint64_t now_;
     std::uint64_t seq_ = 0;
     std::deque<Event> queue_{};

@@ -6,8 +6,10 @@ Faults wait for events, and a run that must fail ends at its failure, so load ch
 """
 
 import json
+import os
 import sys
 import textwrap
+from typing import Any
 
 from script_fixture import Case, main
 
@@ -120,6 +122,15 @@ class Properties(Programs):
         self.program(SINGLE, answer_within=50)
         self.finish(self.run_with(nodes=2, workload={"compareAndSets": 0}, operations_min=20), 0,
                     "1 member served no final read", "read back through 1 of 2 nodes")
+
+    def test_clients_follow_the_reported_leader(self) -> None:
+        self.program(SINGLE.replace("self.values = {}", "self.values = {}; self.set_leader_term("
+                                    "1 if self.id == 2 else None)"))
+        load = {"clients": 3, "compareAndSets": 0}
+        self.finish(self.run_with(nodes=3, workload=load, operations_min=100), 0)
+        history = (self.out / "history.edn").read_text()
+        self.assertGreater(history.count(":type :fail"), 4)
+        self.assertLess(history.count(":type :fail"), history.count(":type :ok") / 4)
 
     def test_a_search_saves_a_broken_agreement_of_a_restarted_leader(self):
         self.program("""
@@ -244,6 +255,40 @@ class Properties(Programs):
             """, consistency="eventual")
         self.finish(self.run_with(workload={"type": "set", "reads": 500000}, operations_min=40), 1,
                     "verdict: fail", "has -1, which was rejected or never sent")
+
+
+class Cpp(Programs):
+    """The nodes of the simulator's node_fixture.cpp, each in its own host."""
+
+    def served(self, name: str, code: int, *phrases: str, **fields: Any) -> None:
+        command = ("--", os.environ["NODE_FIXTURE"], "node", "--protocol", name)
+        self.finish(self.run_with(*command, **fields), code, *phrases)
+
+    def test_the_first_protocol_survives_a_power_cut_of_all_nodes(self) -> None:
+        cut = {"type": "restart", "nodes": [1, 2, 3], "start": 40}
+        self.finish(self.run_with("--", os.environ["NODE_FIXTURE"], nodes=3, steps=60, faults=[cut],
+                                  workload={"compareAndSets": 0}, operations_min=20), 0,
+                    "a sequential order explains", "power 1,2,3")
+
+    def test_compare_and_sets(self) -> None:
+        self.served("cell", 0, "a sequential order explains", workload={"keys": 1},
+                    operations_min=50)
+
+    def test_members_agree_and_observe(self) -> None:
+        fields = {"nodes": 3, "operations": [{"do": "add", "nodes": 3, "start": 2}]}
+        self.served("tallies", 0, "checked: one configuration", "operation add: reached 1 time",
+                    settings={"members": 2}, **fields)
+        self.served("tallies", 1, "one configuration per version", "verdict: fail", steps=LONG,
+                    settings={"members": 2, "bug": 3}, **fields)
+
+    def test_connections_and_a_message_that_encodes_itself(self) -> None:
+        self.served("set", 0, "checked: the replicas converge", nodes=2, workload={"type": "set"},
+                    operations_min=9)
+
+    def test_a_node_hears_of_a_full_disk(self) -> None:
+        full = {"type": "disk", "nodes": 1, "fault": "full", "start": 10, "end": 40}
+        self.served("appender", 0, "an append fails: reached", steps=50, faults=[full],
+                    expect={"goals": ["an append fails"]})
 
 
 class Maelstrom(Programs):

@@ -7,9 +7,11 @@
 
 #include <chrono>
 #include <cstdint>
+#include <string>
 
 #include <promtact/base/result.hpp>
 #include <promtact/base/storage.hpp>
+#include <promtact/base/unique_fd.hpp>
 
 namespace promtact {
 
@@ -23,6 +25,10 @@ Result<void> lock_descriptor(int fd, LockMode mode, std::chrono::milliseconds pa
 /// "..", so the spelling of the path is irrelevant, and stops at an ancestor it may not read.
 /// Errors: by errno
 Result<void> sync_ancestors(int directory);
+
+/// Locks a server's directory until the result is closed. `create` makes a missing one, durably and
+/// for the owner alone. Errors: busy; by errno
+Result<UniqueFd> lock_data_directory(const std::string& path, bool create);
 
 /// Storage::claim() for an open directory. Errors: busy; by errno
 Result<void> claim_directory(int directory, DirectoryLocks& held);

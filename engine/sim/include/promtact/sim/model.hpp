@@ -23,6 +23,7 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -42,6 +43,37 @@ lin::CheckOptions model_budget(std::size_t operations, const std::function<bool(
 HistoryReport model_report(const lin::ModelDecision& decision, std::span<const Call* const> calls);
 /// model: its operations are the calls, and the updates among them have no output
 HistoryReport final_reads_report(lin::detail::ErasedModel& model, std::span<const Call> calls);
+
+/// How the operations of a model travel between a deployed node and its clients.
+struct ModelCodec {
+    std::string_view name{};
+    std::any (*decode_input)(std::string_view) = nullptr;                   // empty if it is none
+    std::optional<std::string> (*encode_output)(const std::any&) = nullptr; // likewise
+};
+Protocol with_codec(Protocol protocol, ModelCodec codec);
+
+template <class Model>
+ModelCodec codec_of() {
+    using Input = typename Model::Input;
+    using Output = typename Model::Output;
+    if constexpr (requires {
+                      Model::name;
+                  } && Encoding<Input>::exists && Encoding<Output>::exists) {
+        return {
+            Model::name,
+            [](std::string_view bytes) {
+                std::optional<Input> input = Encoding<Input>::decode(bytes);
+                return input ? std::any(*std::move(input)) : std::any();
+            },
+            [](const std::any& output) -> std::optional<std::string> {
+                const auto* typed = std::any_cast<Output>(&output);
+                if (typed == nullptr) return std::nullopt;
+                return Encoding<Output>::encode(*typed);
+            }};
+    } else {
+        return {};
+    }
+}
 
 template <class Model>
 class ModelRun final : public WorkloadRun {
@@ -137,11 +169,14 @@ class ModelNode : public Base {
     using Output = typename Model::Output;
 
     /// Answer with reply() or reject(), now or from a later handler of any node. Of the request,
-    /// only `client` and `id` have a meaning.
+    /// only `client` and `id` have a meaning. Copy the input if you need it after this call.
     virtual void on_operation(const Request& request, const Input& input) = 0;
 
     void on_request(const Request& request) final {
         const auto* input = std::any_cast<Input>(this->input_of(request));
+        if constexpr (requires { Model::input_for(request); }) {
+            if (input == nullptr) return on_operation(request, Model::input_for(request));
+        }
         if (input == nullptr) return this->check(false, "a ModelNode runs with model_protocol()");
         on_operation(request, *input);
     }
@@ -158,7 +193,9 @@ template <class N, class... Arguments>
 Protocol
 model_protocol(const std::string& name, NodeOptions<N> options = {}, Arguments... arguments) {
     if (options.workloads.empty()) options.workloads.push_back(workload_of<typename N::Model>());
-    return node_protocol<N>(name, options, std::move(arguments)...);
+    return detail::with_codec(
+        node_protocol<N>(name, options, std::move(arguments)...),
+        detail::codec_of<typename N::Model>());
 }
 
 } // namespace promtact::sim

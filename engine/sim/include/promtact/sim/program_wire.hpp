@@ -20,6 +20,8 @@ namespace promtact::sim::program {
 
 inline constexpr std::size_t line_bytes_max = std::size_t{16} << 20;
 inline constexpr std::string_view hello_event = R"({"event":"hello","version":1})";
+/// How a sim::Node answers that. It brings its own host, and is no node program.
+inline constexpr std::string_view own_host_answer = R"({"own_host":1})";
 
 inline constexpr std::uint64_t seed_max = (std::uint64_t{1} << 53) - 1; // exact as a double
 inline constexpr std::string_view eventual_consistency = "eventual";

@@ -146,7 +146,7 @@ struct Protocol {
     std::function<void(Case&, std::uint64_t incidents)> nemesis{};
     /// Optional. Prints warnings about the adapter on stderr, once per process.
     std::function<void()> warn{};
-    /// Optional. Runs one node as a node program on stdin and stdout, and returns the exit code.
+    /// Of a sim::Node. Runs one node for `promtact chaos`, and returns the exit code.
     std::function<int()> serve{};
     /// Optional. How many nodes a sweep may crash for good, while the others must make progress.
     std::function<std::uint32_t(const Scenario&)> tolerates{};

@@ -1,13 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// The built-in workloads. A C++ node derives from ModelNode<SetModel, ...> or
-// ModelNode<ListAppendModel, ...>. A node in another language gets the JSON forms.
+// The built-in workloads. A C++ node derives from ModelNode<StringMap, ...>, or from that of
+// SetModel or ListAppendModel. A node in another language gets the JSON forms.
 #pragma once
 
 #include <any>
 #include <cstdint>
+#include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include <promtact/base/json_reader.hpp>
@@ -16,8 +18,36 @@
 
 namespace promtact::sim {
 
+/// The register workload with strings as its keys and values. Tests make the strings from the
+/// workload's numbers, and a deployed node gets any bytes. Reply with the whole Request.
+struct StringMap {
+    static constexpr std::string_view name = "strings";
+    struct Input {
+        engine::ClientCommand command = engine::ClientCommand::read;
+        std::string key{};
+        std::string value{};                   // of a write or compare-and-set
+        std::optional<std::string> expected{}; // of a compare-and-set; nullopt: the key is absent
+
+        [[nodiscard]] std::string encode() const;
+        static std::optional<Input> decode(std::string_view bytes);
+        friend bool operator==(const Input&, const Input&) = default;
+    };
+    struct Output {
+        std::optional<std::string> value{}; // of a read; nullopt: the key is absent
+        bool swapped = false;               // of a compare-and-set
+
+        [[nodiscard]] std::string encode() const;
+        static std::optional<Output> decode(std::string_view bytes);
+        friend bool operator==(const Output&, const Output&) = default;
+    };
+    static WorkloadType workload();
+    /// The strings that stand for a request of the workload.
+    static Input input_for(const engine::ClientOperation& request);
+};
+
 /// One set, initially empty. A read must return every element that was acknowledged before it.
 struct SetModel {
+    static constexpr std::string_view name = "set";
     struct Input {
         bool read = false;
         std::int64_t element = 0; // of an add; unique in the run
@@ -30,6 +60,7 @@ struct SetModel {
 
 /// Transactions on lists, initially empty, checked at the workload's "consistency" level.
 struct ListAppendModel {
+    static constexpr std::string_view name = "list-append";
     struct Step {
         bool read = false;
         std::int64_t key = 0;

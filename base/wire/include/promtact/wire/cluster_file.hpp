@@ -69,6 +69,8 @@ struct ClusterFile {
     [[nodiscard]] const NodeConfig* find(std::uint64_t node) const noexcept;
     /// cluster_id, or else a hash of the name and the founding members.
     [[nodiscard]] ClusterId id() const;
+    /// A connection between nodes is replaced after this time without an answer.
+    [[nodiscard]] std::chrono::nanoseconds silence_max() const;
     /// The settings on which all nodes must agree, as one line of text.
     [[nodiscard]] std::string shared_settings() const;
     /// Whether another node's shared_settings() fit ours. The founders count only until one of the

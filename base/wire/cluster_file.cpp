@@ -170,6 +170,10 @@ ClusterId ClusterFile::id() const {
     return derived;
 }
 
+std::chrono::nanoseconds ClusterFile::silence_max() const {
+    return std::max<std::chrono::nanoseconds>(std::chrono::seconds(2), 4 * election_ticks * tick);
+}
+
 std::string ClusterFile::shared_settings() const {
     return founded ? settings_once_founded(*this) : founders_of(*this) + timing_of(*this);
 }

@@ -12,17 +12,17 @@
 #include <promtact/base/result.hpp>
 #include <promtact/wire/tls.hpp>
 
-namespace promtact::service {
+namespace promtact::wire {
 
 /// Used by the event loop's thread.
 class Credentials {
   public:
     /// Errors: invalid_argument, also if the certificate is not that of `member`, or if a peer with
     /// the same CA file would refuse it in either direction
-    static Result<Credentials> open(const wire::TlsFiles& files, std::uint64_t member);
+    static Result<Credentials> open(const TlsFiles& files, std::uint64_t member);
 
     /// For new connections.
-    [[nodiscard]] const wire::TlsContext& context() const { return context_; }
+    [[nodiscard]] const TlsContext& context() const { return context_; }
     /// Reads the files again and logs the result. If they are unusable, nothing changes.
     void reload();
     /// Call about once a second. Warns before expiry, and at expiry takes renewed files unasked.
@@ -31,14 +31,14 @@ class Credentials {
     [[nodiscard]] std::string_view fault() const { return fault_; }
 
   private:
-    Credentials(wire::TlsFiles files, wire::TlsContext context)
+    Credentials(TlsFiles files, TlsContext context)
         : files_(std::move(files)), context_(std::move(context)) {}
     void adopt(Credentials fresh);
 
-    wire::TlsFiles files_;
-    wire::TlsContext context_;
+    TlsFiles files_;
+    TlsContext context_;
     std::int64_t next_warning_ = 0;
     std::string fault_{};
 };
 
-} // namespace promtact::service
+} // namespace promtact::wire

@@ -2,6 +2,7 @@
 // Copyright the Promtact authors
 #include <cerrno>
 #include <cstdio>
+#include <utility>
 
 #include <fcntl.h>
 #include <sys/eventfd.h>
@@ -9,17 +10,14 @@
 
 #include <promtact/base/os/list_directory.hpp>
 #include <promtact/base/os/read_file.hpp>
-#include <promtact/base/text/base64.hpp>
 #include <promtact/base/text/format.hpp>
 #include <promtact/base/text/json_line.hpp>
+#include <promtact/sim/data_files.hpp>
 
-#include "files_internal.hpp"
-
-namespace promtact::node_host {
+namespace promtact::sim::program {
 namespace {
 
-using sim::program::Effect;
-using sim::program::EffectKind;
+constexpr std::size_t unsynced_max = 128; // descriptors
 
 Result<void> checked(bool succeeded, const char* call, const std::string& name) {
     if (succeeded) return {};
@@ -30,7 +28,7 @@ Result<void> checked(bool succeeded, const char* call, const std::string& name) 
 
 } // namespace
 
-Files::~Files() {
+DataFiles::~DataFiles() {
     if (!thread_.joinable()) return;
     {
         const std::lock_guard lock(mutex_);
@@ -40,28 +38,39 @@ Files::~Files() {
     thread_.join();
 }
 
-Result<std::string> Files::open(const std::filesystem::path& directory) {
+Result<void> DataFiles::open(const std::filesystem::path& directory) {
+    path_ = directory;
     completion_ = UniqueFd(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
     if (!completion_) return Error::from_errno(errno, "create an eventfd");
     directory_ = UniqueFd(::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-    PROMTACT_TRY(checked(directory_ && ::syncfs(directory_.get()) == 0, "sync", directory));
+    if (!directory_) return Error::from_errno(errno, "open " + directory.string());
     PROMTACT_TRY_ASSIGN(const auto names, list_directory(directory));
-    std::string members;
     for (const std::string& name : names) {
-        if (file_kind(directory / name) == FileKind::directory) continue;
-        PROMTACT_TRY_ASSIGN(const auto data, read_text_file(directory / name, Bytes{1U << 30}));
-        members += format_text(
-            R"({}{}:"{}")", members.empty() ? "" : ",", json_string(name),
-            strings::to_base64(data));
+        if (file_kind(directory / name) != FileKind::regular) continue;
+        const UniqueFd file(::openat(directory_.get(), name.c_str(), O_RDONLY | O_CLOEXEC));
+        PROMTACT_TRY(checked(file && ::fsync(file.get()) == 0, "sync", name));
+        // After a failed sync, the page cache holds bytes that the disk never got.
+        ::posix_fadvise(file.get(), 0, 0, POSIX_FADV_DONTNEED);
     }
-    return format_text("{{{}}}", members);
+    return checked(::fsync(directory_.get()) == 0, "sync", directory);
 }
 
-Result<void> Files::write(const Effect& effect) {
+Result<std::map<std::string, std::string>> DataFiles::read_all() const {
+    PROMTACT_TRY_ASSIGN(const auto names, list_directory(path_));
+    std::map<std::string, std::string> files;
+    for (const std::string& name : names) {
+        if (file_kind(path_ / name) == FileKind::directory) continue;
+        PROMTACT_TRY_ASSIGN(
+            files[name], read_text_file(path_ / name, Bytes{std::uint64_t{1} << 40}));
+    }
+    return files;
+}
+
+Result<void> DataFiles::write(const Effect& effect) {
     const bool at_offset = effect.kind == EffectKind::write_async || effect.in_place;
     int flags = O_WRONLY | O_CREAT | O_CLOEXEC;
     if (!at_offset) flags |= effect.kind == EffectKind::write ? O_TRUNC : O_APPEND;
-    const UniqueFd file(::openat(directory_.get(), effect.name.c_str(), flags, 0644));
+    UniqueFd file(::openat(directory_.get(), effect.name.c_str(), flags, 0644));
     PROMTACT_TRY(checked(file.get() >= 0, "open", effect.name));
     if (at_offset) ::lseek(file.get(), static_cast<off_t>(effect.amount), SEEK_SET);
     for (std::string_view rest = effect.text; !rest.empty();) {
@@ -69,11 +78,13 @@ Result<void> Files::write(const Effect& effect) {
         PROMTACT_TRY(checked(written >= 0 || errno == EINTR, "write", effect.name));
         if (written > 0) rest.remove_prefix(static_cast<std::size_t>(written));
     }
+    if (at_offset && unsynced_.size() < unsynced_max)
+        unsynced_.try_emplace(effect.name, std::move(file));
     if (effect.kind >= EffectKind::write_async) complete(effect.subject, 0);
     return {};
 }
 
-Result<void> Files::apply(const Effect& effect) {
+Result<void> DataFiles::apply(const Effect& effect) {
     using Kind = EffectKind;
     const Kind kind = effect.kind;
     const int directory = directory_.get();
@@ -81,15 +92,20 @@ Result<void> Files::apply(const Effect& effect) {
     if (kind == Kind::write || kind == Kind::append || kind == Kind::write_async ||
         kind == Kind::append_async)
         return write(effect);
+    auto held = kind == Kind::truncate ? decltype(unsynced_)::node_type() : unsynced_.extract(name);
     if (kind == Kind::remove)
         return checked(::unlinkat(directory, name.c_str(), 0) == 0, "remove", name);
     if (kind == Kind::rename) {
-        return checked(
+        PROMTACT_TRY(checked(
             ::renameat(directory, name.c_str(), directory, effect.text.c_str()) == 0, "rename",
-            name);
+            name));
+        unsynced_.erase(effect.text);
+        if (held) unsynced_[effect.text] = std::move(held.mapped());
+        return {};
     }
     const int access = kind == Kind::truncate ? O_WRONLY : O_RDONLY;
-    UniqueFd file(::openat(directory, name.c_str(), access | O_CLOEXEC));
+    UniqueFd file = held ? std::move(held.mapped())
+                         : UniqueFd(::openat(directory, name.c_str(), access | O_CLOEXEC));
     PROMTACT_TRY(checked(file.get() >= 0, "open", name));
     if (kind == Kind::truncate) {
         return checked(
@@ -102,14 +118,14 @@ Result<void> Files::apply(const Effect& effect) {
     return {};
 }
 
-void Files::sync_later(Sync sync) {
+void DataFiles::sync_later(Sync sync) {
     if (!thread_.joinable()) thread_ = std::thread([this] { run_syncs(); });
     const std::lock_guard lock(mutex_);
     syncs_.push_back(std::move(sync));
     queued_.notify_one();
 }
 
-void Files::run_syncs() {
+void DataFiles::run_syncs() {
     for (;;) {
         std::unique_lock lock(mutex_);
         queued_.wait(lock, [this] { return stopping_ || !syncs_.empty(); });
@@ -121,14 +137,14 @@ void Files::run_syncs() {
     }
 }
 
-void Files::complete(std::uint64_t token, int error) {
+void DataFiles::complete(std::uint64_t token, int error) {
     const std::lock_guard lock(mutex_);
     completed_.push_back(token);
     if (error_ == 0) error_ = error;
     ::eventfd_write(completion_.get(), 1);
 }
 
-Result<std::vector<std::uint64_t>> Files::take_completed() {
+Result<std::vector<std::uint64_t>> DataFiles::take_completed() {
     const std::lock_guard lock(mutex_);
     if (error_ != 0) return Error::from_errno(error_, "sync a file");
     eventfd_t ignored = 0;
@@ -136,4 +152,4 @@ Result<std::vector<std::uint64_t>> Files::take_completed() {
     return std::exchange(completed_, {});
 }
 
-} // namespace promtact::node_host
+} // namespace promtact::sim::program

@@ -1,22 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include "net/credentials.hpp"
-
 #include <promtact/base/clock.hpp>
 #include <promtact/base/os/log.hpp>
+#include <promtact/wire/credentials.hpp>
 
-namespace promtact::service {
+namespace promtact::wire {
 
 namespace {
 
 /// A member both dials and accepts, and its peers have the same CA file. So a handshake with itself
 /// finds whatever they would refuse: a key usage, a constraint of the CA, or a weak key.
-Result<void> check_both_roles(const wire::TlsContext& context, const std::string& file) {
-    wire::TlsSession dialler(context, wire::TlsSession::Side::connect);
-    wire::TlsSession listener(context, wire::TlsSession::Side::accept);
-    wire::Bytes flight;
-    wire::Bytes plain;
-    for (wire::TlsSession* side : {&dialler, &listener, &dialler, &listener}) {
+Result<void> check_both_roles(const TlsContext& context, const std::string& file) {
+    TlsSession dialler(context, TlsSession::Side::connect);
+    TlsSession listener(context, TlsSession::Side::accept);
+    Bytes flight;
+    Bytes plain;
+    for (TlsSession* side : {&dialler, &listener, &dialler, &listener}) {
         const Result<void> received = side->receive(std::exchange(flight, {}), plain, flight);
         if (received) continue;
         std::string why = "certificate " + file + " cannot be used to " +
@@ -33,8 +32,8 @@ Result<void> check_both_roles(const wire::TlsContext& context, const std::string
 
 } // namespace
 
-Result<Credentials> Credentials::open(const wire::TlsFiles& files, std::uint64_t member) {
-    PROMTACT_TRY_ASSIGN(wire::TlsContext context, wire::TlsContext::load(files));
+Result<Credentials> Credentials::open(const TlsFiles& files, std::uint64_t member) {
+    PROMTACT_TRY_ASSIGN(TlsContext context, TlsContext::load(files));
     if (context.member() != member) {
         return Error{
             Errc::invalid_argument, 0,
@@ -84,4 +83,4 @@ void Credentials::watch(std::int64_t unix_seconds) {
          {"expires", format_utc(context_.expiry())}});
 }
 
-} // namespace promtact::service
+} // namespace promtact::wire

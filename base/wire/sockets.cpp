@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include "dial.hpp"
-
 #include <algorithm>
 #include <cerrno>
 #include <memory>
+#include <system_error>
 #include <vector>
 
 #include <netdb.h>
@@ -14,8 +13,11 @@
 #include <sys/socket.h>
 
 #include <promtact/base/assert.hpp>
+#include <promtact/wire/identity.hpp>
+#include <promtact/wire/lookup.hpp>
+#include <promtact/wire/sockets.hpp>
 
-namespace promtact::client {
+namespace promtact::wire {
 namespace {
 
 constexpr std::chrono::nanoseconds head_start_max = std::chrono::milliseconds(100);
@@ -26,7 +28,9 @@ struct Handshake {
     Deadline limit{};
 };
 
-Result<UniqueFd> begin_handshake(const std::string& host, std::uint16_t port) {
+/// Makes a socket, and calls bind() or connect() on it.
+Result<UniqueFd> attach_socket(
+    const std::string& host, std::uint16_t port, int (*attach)(int, const sockaddr*, socklen_t)) {
     addrinfo hints{};
     hints.ai_socktype = SOCK_STREAM;
     hints.ai_flags = AI_NUMERICHOST | AI_NUMERICSERV;
@@ -38,7 +42,9 @@ Result<UniqueFd> begin_handshake(const std::string& host, std::uint16_t port) {
     if (!socket) return Error::from_errno(errno, host);
     const int on = 1;
     ::setsockopt(socket.get(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-    if (::connect(socket.get(), to->ai_addr, to->ai_addrlen) != 0 && errno != EINPROGRESS)
+    // An ephemeral port may be one that a stopped server on this host will want to listen on.
+    ::setsockopt(socket.get(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
+    if (attach(socket.get(), to->ai_addr, to->ai_addrlen) != 0 && errno != EINPROGRESS)
         return Error::from_errno(errno, host);
     return socket;
 }
@@ -70,6 +76,34 @@ std::vector<int> await_handshakes(const std::vector<Handshake>& pending, Deadlin
 
 } // namespace
 
+Result<Listening>
+listen_on(const std::string& address, const std::string& bind, bool beyond_loopback) {
+    PROMTACT_TRY_ASSIGN(const Address parsed, parse_address(address));
+    const auto failure = [&address](const std::string& why) {
+        return Error{Errc::invalid_argument, 0, "cannot listen on " + address + ": " + why};
+    };
+    const Addresses hosts = look_up(bind.empty() ? parsed.host : bind).get();
+    if (!hosts) return failure(hosts.error().context);
+    int error = 0;
+    for (const std::string& host : *hosts) {
+        if (!beyond_loopback && !Address{host}.is_loopback()) {
+            return Error{
+                Errc::invalid_argument, 0,
+                "listening on " + address + " beyond loopback needs TLS or \"insecure\""};
+        }
+        Result<UniqueFd> socket = attach_socket(host, parsed.port, ::bind);
+        if (socket && ::listen(socket->get(), SOMAXCONN) == 0)
+            return Listening{*std::move(socket), host};
+        error = socket ? errno : socket.error().sys_errno;
+        if (error == EADDRINUSE) break;
+    }
+    return failure(std::generic_category().message(error));
+}
+
+Result<UniqueFd> begin_connect(const std::string& host, std::uint16_t port) {
+    return attach_socket(host, port, ::connect);
+}
+
 Result<UniqueFd> connect_to_any(
     std::span<const std::string> hosts, std::uint16_t port, Deadline deadline,
     std::chrono::nanoseconds silence_max) {
@@ -82,7 +116,7 @@ Result<UniqueFd> connect_to_any(
         if (!hosts.empty() && (pending.empty() || expired(next))) {
             const std::string& host = hosts.front();
             hosts = hosts.subspan(1);
-            Result<UniqueFd> socket = begin_handshake(host, port);
+            Result<UniqueFd> socket = begin_connect(host, port);
             if (!socket) {
                 failure = socket.error();
                 continue;
@@ -105,4 +139,4 @@ Result<UniqueFd> connect_to_any(
     return failure;
 }
 
-} // namespace promtact::client
+} // namespace promtact::wire
