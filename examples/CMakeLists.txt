@@ -47,7 +47,7 @@ endif()
 
 if(PROMTACT_TOOLS AND PROMTACT_KERNEL AND NOT PROMTACT_SANITIZE)
   promtact_script_test(CiJobs.MatchTheProgram LABELS unit script
-    COMMAND /usr/bin/python3 -B examples/ci/jobs_test.py "$<TARGET_FILE:promtact>")
+    COMMAND /usr/bin/python3 -B examples/ci/jobs_test.py "$<TARGET_FILE:promtact>" "$<TARGET_FILE:sim_node_fixture>")
   promtact_script_test(Findings.ReproducersRunAlone LABELS unit script
     COMMAND python3 -B verification/selftest/findings/findings_reproducers_test.py)
   promtact_script_test(Findings.RocksDBReproducersBuildAndTheirControlsPass LABELS unit script

@@ -20,7 +20,8 @@ if(PROMTACT_TESTS) # they run the node of the register template
   endforeach()
 endif()
 
-promtact_library(sim_main UNIT engine/sim SOURCES commands/build_identity.cpp commands/captured.cpp
+promtact_library(sim_main UNIT engine/sim SOURCES commands/breakpoint.cpp commands/build_identity.cpp
+  commands/captured.cpp
   commands/case_cache.cpp commands/command_common.cpp commands/exhaustive.cpp commands/program_arguments.cpp
   commands/regress.cpp commands/replay.cpp commands/search_text.cpp commands/shard.cpp commands/shrink.cpp
   commands/serve.cpp serve/chaos.cpp serve/client.cpp serve/data_files.cpp serve/deployment.cpp serve/network.cpp
@@ -30,7 +31,7 @@ promtact_library(sim_main UNIT engine/sim SOURCES commands/build_identity.cpp co
   exhaustive/search.cpp exhaustive/search_bounds.cpp exhaustive/search_file.cpp node/calls.cpp node/cluster.cpp
   node/directory_tree.cpp node/disk.cpp node/fiber.cpp node/files.cpp node/host.cpp node/invariants.cpp
   node/later_answers.cpp node/outcomes.cpp node/progress.cpp node/read_coverage.cpp node/recovery.cpp node/reports.cpp
-  sweep/nodes_down.cpp sweep/instrumentation.cpp
+  node/single_node.cpp sweep/nodes_down.cpp sweep/instrumentation.cpp
   program/audit.cpp program/audit_cache.cpp program/child.cpp program/confinement.cpp program/escapes.cpp
   program/failure_text.cpp program/modules.cpp program/node.cpp program/own_workload.cpp program/packages.cpp
   program/plain_json.cpp program/protocol.cpp program/run.cpp program/wire.cpp report/folds.cpp
@@ -74,7 +75,8 @@ promtact_test(sim_node FILES node/node_test.cpp node/coverage_test.cpp node/asyn
   node/timed_failure_test.cpp run/link_order_test.cpp sweep/pursuit_test.cpp sweep/slow_network_test.cpp
   DEPENDS promtact::sim_main)
 promtact_test(sim_models FILES run/model_test.cpp report/readable_test.cpp DEPENDS promtact::sim_main)
-promtact_test(sim_connections FILES node/connected_node_test.cpp node/encoding_test.cpp DEPENDS promtact::sim_main)
+promtact_test(sim_connections FILES node/connected_node_test.cpp node/encoding_test.cpp node/single_node_test.cpp
+  DEPENDS promtact::sim_main)
 promtact_test(sim_serve WAITS FILES serve/packets_test.cpp serve/server_test.cpp
   DEPENDS promtact::sim_main promtact::wire)
 if(PROMTACT_TOOLS AND NOT PROMTACT_SANITIZE)
@@ -92,6 +94,7 @@ endif()
 promtact_test(sim_program FILES program/wire_test.cpp program/build_identity_test.cpp DEPENDS promtact::sim_main)
 promtact_fuzz(sim program/answer_fuzz.cpp DEPENDS promtact::sim_main)
 promtact_fuzz(sim serve/packet_fuzz.cpp DEPENDS promtact::sim_main promtact::wire)
+promtact_fuzz(sim node/encoding_fuzz.cpp DEPENDS promtact::sim_main)
 if(PROMTACT_TOOLS AND NOT PROMTACT_SANITIZE)
   promtact_script_test(NodeProgram.AuditCache LABELS unit script sim
     COMMAND python3 -B engine/sim/program/audit_cache_test.py "$<TARGET_FILE:promtact>")
@@ -124,7 +127,7 @@ if(TARGET promtact_sim_main AND PROMTACT_TESTS)
   promtact_use(PRIVATE sim_node_fixture promtact::sim_main)
   target_include_directories(sim_node_fixture PRIVATE "${CMAKE_CURRENT_BINARY_DIR}")
   if(NOT PROMTACT_SANITIZE)
-    foreach(suite IN ITEMS PlainSweep Properties OwnModel Faults Commands)
+    foreach(suite IN ITEMS PlainSweep Properties OwnModel Faults Commands Replay Debugger)
       promtact_script_test(CppNode.${suite} LABELS unit script sim
         COMMAND python3 -B engine/sim/node/features_test.py "$<TARGET_FILE:sim_node_fixture>" ${suite})
     endforeach()

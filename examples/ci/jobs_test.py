@@ -2,10 +2,11 @@
 # Copyright the Promtact authors
 """Runs the commands of the CI jobs up to the point where they need privileges.
 
-usage: jobs_test.py PROMTACT
+usage: jobs_test.py PROMTACT NODE_FIXTURE
 """
 
 import hashlib
+import json
 import os
 import pathlib
 import re
@@ -19,6 +20,7 @@ import yaml
 
 HERE = pathlib.Path(__file__).resolve().parent
 PROMTACT = pathlib.Path(sys.argv.pop(1)).resolve()
+NODES = pathlib.Path(sys.argv.pop(1)).resolve()
 
 
 class Jobs:
@@ -96,6 +98,43 @@ class GitLab(Jobs, unittest.TestCase):
         artifacts = self.jobs[".promtact"]["artifacts"]
         self.assertEqual(artifacts["when"], "always")
         self.assertEqual(artifacts["reports"]["junit"], self.kept + "*.xml")
+
+
+class Sweep(unittest.TestCase):
+    """A program that is already built takes the place of the job's own."""
+
+    job = yaml.safe_load((HERE / "sweep.yml").read_text())["jobs"]["sweep"]
+
+    def setUp(self) -> None:
+        scratch = tempfile.TemporaryDirectory()
+        self.addCleanup(scratch.cleanup)
+        self.root = pathlib.Path(scratch.name)
+
+    def step(self, name: str, bug: int = 0, number: int = 1) -> subprocess.CompletedProcess[str]:
+        (self.root / "scenario.json").write_text(json.dumps(
+            {"protocol": "ticker", "seed": 1, "nodes": 2, "steps": 30, "settings": {"bug": bug}}))
+        [command] = [one["run"] for one in self.job["steps"] if one.get("name") == name]
+        environment = {**os.environ, "PROGRAM": str(NODES), "RUNS": "16",
+                       "GITHUB_RUN_NUMBER": str(number), "XDG_CACHE_HOME": str(self.root)}
+        return subprocess.run(["sh", "-e", "-c", command], cwd=self.root, env=environment,
+                              capture_output=True, text=True)
+
+    def test_each_run_of_the_job_sweeps_other_seeds(self) -> None:
+        for number, first in ((1, "0x10"), (2, "0x20")):
+            done = self.step("Sweep", number=number)
+            self.assertEqual(done.returncode, 0, done.stdout)
+            self.assertIn(first, done.stdout)
+
+    def test_a_failure_is_uploaded_and_its_case_fails_later_jobs(self) -> None:
+        self.assertEqual(self.step("Sweep", bug=1).returncode, 1)
+        upload = self.job["steps"][-1]
+        self.assertEqual(upload["if"], "failure()")
+        kept = self.root / upload["with"]["path"]
+        self.assertIn("it ends in time", (kept / "failure.html").read_text())
+        (kept / "found").rename(self.root / "found")
+        done = self.step("Run the saved cases")
+        self.assertEqual(done.returncode, 1)
+        self.assertIn("it ends in time", done.stdout)
 
 
 if __name__ == "__main__":

@@ -74,10 +74,13 @@ def a_real_cluster_confirms_the_bug() -> None:
 
 
 def a_message_without_an_encoding_gets_one_line(correct: str) -> None:
-    SOURCE.write_text(correct.replace("Version version{};", "Version version{}; std::string s{};"))
+    """A version is part of a message, and also the content of a file."""
+    member = "std::uint64_t value = 0;"
+    assert member in correct
+    SOURCE.write_text(correct.replace(member, member + " std::string_view view{};"))
     output = shell("c++ -std=c++23 -fsyntax-only -I../prefix/include main.cpp", 1)
     error, = re.findall("error: .*", output)
-    assert "std::string encode() const" in error
+    assert "no pointer, view or union" in error and "std::string encode() const" in error
 
 
 def wrong_handlers_do_not_compile(correct: str) -> None:

@@ -43,11 +43,21 @@ void NodeDisk::crash() {
             if (holds_tree_) drop_orphans(model(), left);
         });
     }
+    forget_requests();
+}
+
+void NodeDisk::forget_requests() {
     flights_.clear();
     open_.clear();
     reaped_.clear();
     result_.reset();
     blocking_change_ = false;
+}
+
+void NodeDisk::lose_unsynced() {
+    disk_.crash_and_repair(
+        [this](disk::Image& left) { model().crash(left, [](std::size_t) { return false; }); });
+    forget_requests();
 }
 
 std::string NodeDisk::stamp_of(const std::string& name) const {

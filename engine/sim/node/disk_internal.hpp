@@ -54,6 +54,8 @@ class NodeDisk {
 
     /// The next crash() ends only the process: what it has issued completes, and stays unsynced.
     void keep_power() { keeps_power_ = true; }
+    /// A crash() that keeps none of the unsynced changes.
+    void lose_unsynced();
     /// From now on the names form a tree, so a directory that a power cut loses takes its files.
     void hold_tree() { holds_tree_ = true; }
     /// A text that stays with the file through renames and crashes; empty if it has none.
@@ -100,6 +102,7 @@ class NodeDisk {
     void submit(Flight& flight, std::uint64_t steps);
     [[nodiscard]] bool may_submit(const Flight& write) const;
     void reap();
+    void forget_requests();
 
     engine::SimDisk disk_;
     ChoiceStream latencies_;

@@ -8,6 +8,7 @@ import json
 import os
 import pathlib
 import re
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -213,5 +214,78 @@ class Commands(Nodes):
         self.assertIn("std::string encode() const", done.stdout)
 
 
+class Recorded(Nodes):
+    def record(self, bug: int) -> None:
+        (self.home / "s.json").write_text(json.dumps(
+            {"protocol": "ticker", "seed": 1, "nodes": 2, "steps": 30, "settings": {"bug": bug}}))
+        done = self.call("simulate", "-c", "s.json", "--out", "case.json")
+        self.assertEqual(done.returncode, 1 if bug else 0, done.stdout)
+
+    def assert_each_handler_ran_once(self, output: str, last: int) -> None:
+        self.assertEqual(re.findall(r"timer of node 1 in step (\d+)", output),
+                         [str(step) for step in range(2, last + 1)], output)
+
+
+class Replay(Recorded):
+    def test_each_handler_runs_once(self) -> None:
+        for bug, last in ((0, 30), (1, 20), (2, 20)):
+            self.record(bug)
+            for flags in ([], ["--story", "--html", "page.html"], ["--json"]):
+                done = self.call("replay", "case.json", *flags)
+                self.assertEqual(done.returncode, 0, done.stdout)
+                self.assert_each_handler_ran_once(done.stdout, last)
+
+    def test_a_stop_that_cannot_work_is_refused(self) -> None:
+        self.record(1)
+        for words, cause in ((["0"], "a step from 1 to 30"), (["31"], "a step from 1 to 30"),
+                             (["check"], '"failure" or a step'), (["5"], "needs a debugger"),
+                             (["failure"], "gdb -ex run --args"),
+                             (["5", "--", FIXTURE], "a node program runs in another")):
+            done = self.call("replay", "case.json", "--break", *words)
+            self.assertEqual(done.returncode, 2, done.stdout)
+            self.assertIn(cause, done.stdout)
+
+
+class Debugger(Recorded):
+    def debug(self, bug: int, where: str, *commands: str) -> tuple[str, str]:
+        """The output before the first stop, and from there on."""
+        self.record(bug)
+        script = [word for one in ("run", *commands, "continue") for word in ("-ex", one)]
+        output = subprocess.run(
+            ["gdb", "-nx", "-batch", "-iex", "set debuginfod enabled off", *script, "--args",
+             FIXTURE, "replay", "case.json", "--step-timeout", "1s", "--break", where],
+            cwd=self.home, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT).stdout
+        before, _, after = output.partition("received signal SIGTRAP")
+        return before, after
+
+    def test_it_stops_before_a_step_and_may_stay_there(self) -> None:
+        before, after = self.debug(0, "12", "shell sleep 3")
+        self.assert_each_handler_ran_once(before, 11)
+        self.assert_each_handler_ran_once(before + after, 30)
+        self.assertIn("exited normally", after)
+
+    def test_it_stops_in_the_handler_whose_check_fails(self) -> None:
+        before, after = self.debug(1, "failure", "backtrace")
+        self.assert_each_handler_ran_once(before, 20)
+        self.assertRegex(after, r"NodeBase::check.*\n.*Ticker::on_timer")
+        self.assertIn("the same, event by event", after)
+        self.assertIn("exited normally", after)
+
+    def test_another_failure_stops_it_before_that_step(self) -> None:
+        before, after = self.debug(2, "failure")
+        self.assert_each_handler_ran_once(before, 19)
+        self.assertIn("stopped before step 20", before)
+        self.assertIn("exited normally", after)
+
+    def test_it_says_if_there_is_no_such_stop(self) -> None:
+        for bug, where, text in ((0, "failure", "does not fail"), (1, "25", "ended before step 25")):
+            before, after = self.debug(bug, where)
+            self.assertIn(text, before)
+            self.assertEqual(after, "")
+
+
 if __name__ == "__main__":
+    if sys.argv[1:] == ["Debugger"] and not shutil.which("gdb"):
+        print("unsupported: gdb is not installed")
+        sys.exit(77)
     unittest.main()

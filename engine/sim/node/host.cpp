@@ -3,6 +3,7 @@
 //
 // The event loop of one node, and the calls that the node makes into it.
 #include <algorithm>
+#include <csignal>
 #include <exception>
 #include <utility>
 
@@ -11,6 +12,7 @@
 
 #include "host_internal.hpp"
 #include "invariants_internal.hpp"
+#include "run/step_watch_internal.hpp"
 #include "serve/node_server_internal.hpp"
 #include "supervisor/kills_internal.hpp"
 #include "sweep/coverage_internal.hpp"
@@ -26,8 +28,8 @@ constexpr std::uint64_t handlers_per_step_max = 100'000;
 thread_local detail::NodeHost* starting_host = nullptr;
 
 detail::NodeHost& take_starting_host() {
-    const bool constructed_by_node_protocol = starting_host != nullptr;
-    PROMTACT_ASSERT(constructed_by_node_protocol);
+    const bool constructed_by_node_protocol_or_node_harness = starting_host != nullptr;
+    PROMTACT_ASSERT(constructed_by_node_protocol_or_node_harness);
     return *std::exchange(starting_host, nullptr);
 }
 
@@ -418,6 +420,8 @@ void NodeBase::reply_unknown(const Request& request) {
 void NodeBase::check(bool holds, std::string_view property) {
     count_check(host_.world_.checks, property.empty() ? "check()" : property);
     if (holds) return;
+    if (std::exchange(run_position.traps_failed_check, false))
+        static_cast<void>(std::raise(SIGTRAP));
     host_.world_.violate(
         std::string(property), std::string(check_prefix) + std::to_string(id().value()));
 }

@@ -168,7 +168,7 @@ class NodeHost final : public Files, private VirtualHost {
     [[nodiscard]] NodeId id() const { return id_; }
     /// Whether its next run() calls on_timer() without waiting for the disk, or ends a sync.
     [[nodiscard]] bool has_timer_due() const;
-    [[nodiscard]] const NodeBase* node() const { return node_.get(); }
+    [[nodiscard]] NodeBase* node() const { return node_.get(); }
     [[nodiscard]] bool blocked() const { return !effects_.empty() || in_sync(); }
     [[nodiscard]] bool io_failed() const { return io_failed_; }
     [[nodiscard]] std::optional<std::uint64_t> leader_term() const { return leader_term_; }

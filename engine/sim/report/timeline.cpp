@@ -22,8 +22,8 @@ constexpr std::size_t small_case_moments = 400;
 
 class TimelineSink final : public EventSink {
   public:
-    TimelineSink(Timeline& timeline, const Case& run, Step until)
-        : timeline_(timeline), until_(until) {
+    TimelineSink(Timeline& timeline, const Case& run, Step until, EventSink* events = nullptr)
+        : timeline_(timeline), until_(until), events_(events) {
         const engine::RunConfig config = config_of(run);
         for (std::size_t i = 0; i < config.faults.size(); ++i)
             faults_[config.fault_id(i)] = name_of(config.faults[i]);
@@ -58,6 +58,7 @@ class TimelineSink final : public EventSink {
         span.end_step = now();
     }
     void on_event(const engine::Event& event, std::string_view words) override {
+        if (events_ != nullptr) events_->on_event(event, words);
         Moment moment = std::exchange(next_, {});
         moment.event = event;
         if (event.kind == EventKind::client) asked_[moment.operation] = event.to;
@@ -109,6 +110,7 @@ class TimelineSink final : public EventSink {
 
     Timeline& timeline_;
     Step until_; // later moments displace no earlier ones
+    EventSink* events_;
     Moment next_{};
     bool unknown_ = false;                    // next_ is such an answer
     std::map<std::uint64_t, NodeId> asked_{}; // by operation
@@ -161,9 +163,9 @@ Step failure_step(const RunReport& report) {
 
 Timeline timeline_of(
     const Protocol& protocol, const Case& run,
-    const std::function<void(const Session&)>& after_step) {
+    const std::function<void(const Session&)>& after_step, EventSink* events) {
     Timeline timeline;
-    TimelineSink sink(timeline, run, end_of_run);
+    TimelineSink sink(timeline, run, end_of_run, events);
     timeline.report = run_case(protocol, run, {.sink = &sink, .after_step = after_step});
     const Step failure = failure_step(timeline.report);
     if (timeline.dropped > 0 && failure < timeline.report.end.step) {

@@ -66,10 +66,10 @@ struct Timeline {
     [[nodiscard]] bool conflicts(std::uint64_t operation) const;
 };
 
-/// Runs the case. after_step: see RunOptions
+/// Runs the case. after_step: see RunOptions. `events` gets each engine event once.
 Timeline timeline_of(
     const Protocol& protocol, const Case& run,
-    const std::function<void(const Session&)>& after_step = {});
+    const std::function<void(const Session&)>& after_step = {}, EventSink* events = nullptr);
 
 /// Where the failure happened. A history is checked after the last step, but breaks earlier.
 Step failure_step(const RunReport& report);

@@ -2,7 +2,9 @@
 // Copyright the Promtact authors
 #include <algorithm>
 #include <array>
-#include <unordered_map>
+#include <cstdint>
+#include <ranges>
+#include <string>
 #include <vector>
 
 #include <promtact/base/assert.hpp>
@@ -13,77 +15,11 @@
 
 #include "folds_internal.hpp"
 #include "report_internal.hpp"
+#include "viewer_internal.hpp"
 #include "viewer_page_internal.hpp"
 
 namespace promtact::sim {
 namespace {
-
-/// Each text once, by number.
-class Words {
-  public:
-    std::uint64_t number(const std::string& text) {
-        const auto [at, added] = known_.try_emplace(text, all_.size());
-        if (added) all_.push_back(text);
-        return at->second;
-    }
-    [[nodiscard]] const std::vector<std::string>& all() const noexcept { return all_; }
-
-  private:
-    std::unordered_map<std::string, std::uint64_t> known_{};
-    std::vector<std::string> all_{};
-};
-
-/// Collects what the page shows.
-class Pages {
-  public:
-    /// Keeps what changed.
-    void look_at(const Session& session) {
-        const std::uint64_t step = session.place().step.value();
-        const std::vector<NodeState> nodes = session.nodes();
-        last_.resize(nodes.size(), {2, 0});
-        for (std::size_t i = 0; i < nodes.size(); ++i) {
-            const std::array<std::uint64_t, 2> now{
-                nodes[i].up ? 1U : 0U, words_.number(nodes[i].words)};
-            if (last_[i] == now) continue;
-            last_[i] = now;
-            states_.push_back({step, nodes[i].id.value(), now[0], now[1]});
-        }
-    }
-    void write(JsonWriter& json, const Timeline& timeline) {
-        json.array("timeline");
-        for (const Moment& moment : timeline.moments) {
-            const engine::Event& event = moment.event;
-            const bool window =
-                event.kind == engine::EventKind::begin || event.kind == engine::EventKind::end;
-            const std::uint64_t kind = moment.disk ? engine::all_event_kinds.size() +
-                                                         static_cast<std::uint64_t>(*moment.disk)
-                                                   : static_cast<std::uint64_t>(event.kind);
-            const std::array<std::uint64_t, 10> row{
-                event.time.value(),
-                kind,
-                event.from.value(),
-                event.to.value(),
-                window ? event.digest.low : event.message,
-                moment.sent.value(),
-                words_.number(moment.words),
-                moment.sent_after - std::min(moment.sent_after, timeline.dropped),
-                moment.client,
-                moment.operation};
-            json.numbers_item(row);
-        }
-        json.end();
-        json.array("states");
-        for (const auto& row : states_)
-            json.numbers_item(row);
-        json.end();
-        json.strings("words", words_.all());
-    }
-
-  private:
-    std::vector<std::array<std::uint64_t, 2>> last_{};
-    std::vector<std::array<std::uint64_t, 4>> states_{};
-    Words words_{};
-};
 
 void write_faults(JsonWriter& json, const Case& run) {
     json.array("windows");
@@ -164,6 +100,13 @@ void write_folds(JsonWriter& json, const Timeline& timeline) {
     json.end();
 }
 
+/// Whether the run had events after the last one that the timeline kept.
+bool ends_early(const Timeline& timeline) {
+    for (const Moment& moment : std::views::reverse(timeline.moments))
+        if (!moment.disk) return moment.event.sequence < timeline.report.end.event;
+    return false;
+}
+
 /// JSON inside a script element: nothing in it may end the element.
 std::string inside_script(std::string text) {
     for (std::size_t at = text.find('<'); at != std::string::npos; at = text.find('<', at))
@@ -173,18 +116,73 @@ std::string inside_script(std::string text) {
 
 } // namespace
 
-std::string render_page(const Protocol& protocol, const Case& run, const std::string& again) {
-    Pages pages;
-    const Timeline timeline =
-        timeline_of(protocol, run, [&pages](const Session& session) { pages.look_at(session); });
+std::uint64_t ViewerPage::number_of(const std::string& text) {
+    const auto [at, added] = numbers_.try_emplace(text, words_.size());
+    if (added) words_.push_back(text);
+    return at->second;
+}
+
+void ViewerPage::look_at(const Session& session) {
+    const std::uint64_t step = session.place().step.value();
+    const std::vector<NodeState> nodes = session.nodes();
+    last_.resize(nodes.size(), {2, 0});
+    for (std::size_t i = 0; i < nodes.size(); ++i) {
+        const std::array<std::uint64_t, 2> now{nodes[i].up ? 1U : 0U, number_of(nodes[i].words)};
+        if (last_[i] == now) continue;
+        last_[i] = now;
+        states_.push_back({step, nodes[i].id.value(), now[0], now[1]});
+    }
+    const std::uint64_t leader = session.leader().value_or(NodeId(0)).value();
+    if (leader != (leaders_.empty() ? 0 : leaders_.back()[1])) leaders_.push_back({step, leader});
+}
+
+void ViewerPage::write_rows(JsonWriter& json, const Timeline& timeline) {
+    json.array("timeline");
+    for (const Moment& moment : timeline.moments) {
+        const engine::Event& event = moment.event;
+        const bool window =
+            event.kind == engine::EventKind::begin || event.kind == engine::EventKind::end;
+        const std::uint64_t kind =
+            moment.disk ? engine::all_event_kinds.size() + static_cast<std::uint64_t>(*moment.disk)
+                        : static_cast<std::uint64_t>(event.kind);
+        const std::array<std::uint64_t, 10> row{
+            event.time.value(),
+            kind,
+            event.from.value(),
+            event.to.value(),
+            window ? event.digest.low : event.message,
+            moment.sent.value(),
+            number_of(moment.words),
+            moment.sent_after - std::min(moment.sent_after, timeline.dropped),
+            moment.client,
+            moment.operation};
+        json.numbers_item(row);
+    }
+    json.end();
+    json.array("states");
+    for (const auto& row : states_)
+        json.numbers_item(row);
+    json.end();
+    json.array("leaders");
+    for (const auto& row : leaders_)
+        json.numbers_item(row);
+    json.end();
+    json.strings("words", words_);
+}
+
+std::string ViewerPage::render(
+    const std::string& protocol, const Case& run, const Timeline& timeline,
+    const std::string& again, const std::string& divergence) {
     const RunReport& report = timeline.report;
     JsonWriter json;
     json.field("schema", "promtact.page/1");
-    write_report(json, protocol.name, run, report);
+    write_report(json, protocol, run, report);
     const bool violated = report.stop && report.stop->violation;
     json.field("property", violated ? report.stop->violation->property : std::string());
     json.field("headline", headline(report));
     json.field("again", again);
+    json.field("divergence", divergence);
+    json.field_bool("dropped_events", timeline.dropped > 0 || ends_early(timeline));
     write_faults(json, run);
     std::vector<std::string> kinds;
     kinds.reserve(engine::all_event_kinds.size());
@@ -194,13 +192,20 @@ std::string render_page(const Protocol& protocol, const Case& run, const std::st
     json.strings("kinds", kinds);
     write_explanation(json, timeline);
     write_folds(json, timeline);
-    pages.write(json, timeline);
+    write_rows(json, timeline);
     const std::string_view page = viewer_page();
     constexpr std::string_view mark = "@PROMTACT_DATA@";
     const std::size_t at = page.find(mark);
     PROMTACT_ASSERT(at != std::string_view::npos);
     return std::string(page.substr(0, at)) + inside_script(json.finish()) +
            std::string(page.substr(at + mark.size()));
+}
+
+std::string render_page(const Protocol& protocol, const Case& run, const std::string& again) {
+    ViewerPage page;
+    const Timeline timeline =
+        timeline_of(protocol, run, [&page](const Session& session) { page.look_at(session); });
+    return page.render(protocol.name, run, timeline, again);
 }
 
 } // namespace promtact::sim

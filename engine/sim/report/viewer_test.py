@@ -16,11 +16,13 @@ import shutil
 import subprocess
 import sys
 import tempfile
+from typing import Any
 
-# Runs in the page after its own script: presses the keys one by one and notes what is shown.
+# Runs in the page after its own script: takes the actions one by one and notes what is shown. An
+# action is a key for the element that has the focus, or a list of a verb and its arguments.
 PROBE = """
 <script>
-{
+(async () => {
   const all = (selector) => [...document.querySelectorAll(selector)];
   const texts = (selector) => all(selector).map((one) => one.textContent);
   const box = (one) => one.getBoundingClientRect();
@@ -29,6 +31,7 @@ PROBE = """
     rows: all("#lanes .row").map((row) => ({
       kind: row.classList[1], label: row.querySelector("text").textContent,
       arrow: row.querySelector(".arrow") !== null, box: box(row.querySelector("text")),
+      line: row.querySelector("title").textContent,
       step: parseInt(row.querySelector("title").textContent.slice(5))})),
     names: texts("#lanes .name"), legend: texts("#legend span"), causes: texts("#causes button"),
     conflict: texts("#lanes .answer.conflict text"), bars: texts("#bars g text"),
@@ -38,15 +41,38 @@ PROBE = """
     events: texts("#events li"), invariants: document.getElementById("invariants").textContent,
     verdict: document.getElementById("verdict").textContent,
     title: document.getElementById("title").textContent, bold: all("h1 b").length,
+    notice: texts("#notice:not([hidden])").join(), faults: texts("#all-faults button"),
+    leaders: texts("#leaders button"), types: texts("#type-filter label"),
+    matches: texts("#matches")[0], current: all("#lanes .found.current").map(box),
+    cursor: box(all("#lanes .cursor")[0]), focus: document.activeElement.id,
+    colour: getComputedStyle(all("#verdict")[0]).backgroundColor,
     hash: location.hash, shown: all("#lanes *").length});
   const seen = [look()];
   const began = performance.now();
-  for (const key of KEYS) {
-    if (key === "click a fold") {
-      const fold = all("#lanes .fold text")[0];
-      fold.dispatchEvent(new MouseEvent("click", {clientY: box(fold).top + 6, bubbles: true}));
-    }
-    document.dispatchEvent(new KeyboardEvent("keydown", {key, bubbles: true, cancelable: true}));
+  const verbs = {
+    press: (key, more) => document.activeElement.dispatchEvent(
+      new KeyboardEvent("keydown", {key, bubbles: true, cancelable: true, ...more})),
+    type: (text) => document.execCommand("insertText", false, text),
+    click: (selector) => {
+      const one = all(selector)[0], at = {clientY: box(one).top + 6, bubbles: true};
+      one.dispatchEvent(new MouseEvent("click", at));
+    },
+    address: (hash) => new Promise((changed) => {
+      addEventListener("hashchange", changed);
+      location.hash = hash;
+    }),
+    scroll: (pixels) => {
+      all("main")[0].scrollTop = pixels;
+      all("main")[0].dispatchEvent(new Event("scroll"));
+    },
+    resize: (height) => { // a headless window keeps its size
+      document.body.style.height = height;
+      dispatchEvent(new Event("resize"));
+    }};
+  for (const action of KEYS) {
+    const [verb, ...rest] = Array.isArray(action) ? action : ["press", action];
+    const pending = verbs[verb](...rest);
+    if (pending instanceof Promise) await pending;
     seen.push(look());
   }
   const took = performance.now() - began;
@@ -54,7 +80,7 @@ PROBE = """
   result.id = "probe";
   result.textContent = JSON.stringify({seen, took, errors: window.errors || []});
   document.body.append(result);
-}
+})();
 </script>
 """
 ERRORS = ("<script>window.errors = [];"
@@ -70,7 +96,7 @@ def open_page(browser, page, keys, fragment="", size="1400,900"):
         path.write_text(text, encoding="utf-8")
         # A network that leads nowhere: the page must need none.
         command = [browser, "--headless", "--no-sandbox", "--disable-gpu", "--no-first-run",
-                   f"--window-size={size}",
+                   f"--window-size={size}", "--virtual-time-budget=1000",
                    "--disable-dev-shm-usage", "--proxy-server=http://127.0.0.1:9",
                    f"--user-data-dir={folder}/profile", "--dump-dom", path.as_uri() + fragment]
         done = subprocess.run(command, capture_output=True, text=True, timeout=240, check=False)
@@ -113,7 +139,7 @@ def check_violation(browser, fixture):
           "a name is text, not markup")
     check(home["step"] == 0 and home["hash"] == "#step=0", "Home goes to the start")
     check(ten["step"] == 10 and twenty["step"] == 20, "PageDown goes on by ten")
-    check(before["step"] < 20 and before["events"], "p seeks the fault or loss before")
+    check(before["step"] == 14 and before["events"], "p seeks the fault before")
     check(end["step"] == last and end["states"] == first["states"], "End comes back to the same")
     check(home["violation"] == 0, "the diagram scrolls with the step")
 
@@ -167,7 +193,7 @@ def check_folds(browser, fixture):
     run = data_of(page)
     folded, opened, unfolded, again = (
         one["rows"] for one in
-        open_page(browser, page, ["click a fold", "f", "f"], size="1400,12000")["seen"])
+        open_page(browser, page, [["click", "#lanes .fold text"], "f", "f"], size="1400,12000")["seen"])
     counts = [fold["count"] for fold in run["folds"]]
     check(sum(row["kind"] == "fold" for row in folded) == len(counts) > 1
           and len(folded) == len(run["timeline"]) - sum(counts) + len(counts),
@@ -185,6 +211,115 @@ def check_large(browser, fixture):
     check(seen["errors"] == [] and seen["seen"][1]["step"] == run["steps"], "it loads and steps")
     check(max(one["shown"] for one in seen["seen"]) < 20_000, "and draws only what is in sight")
     print(f"info: {len(run['timeline'])} events, {seen['took'] / len(keys):.1f} ms for each key")
+
+
+def looks(browser: str, page: str, actions: list[Any], fragment: str = "",
+          size: str = "1400,900") -> list[Any]:
+    seen = open_page(browser, page, actions, fragment, size)
+    check(seen["errors"] == [], "no action causes an error")
+    return list(seen["seen"])
+
+
+def covers(band: dict[str, float], row: dict[str, Any]) -> bool:
+    return bool(band["top"] <= (row["box"]["top"] + row["box"]["bottom"]) / 2 <= band["bottom"])
+
+
+def check_filters(browser: str, fixture: str) -> None:
+    actions = ["f", ["click", "#node-filter button:last-child"],
+               ["click", "#node-filter [value='5']"], ["click", "#type-filter [value=count]"],
+               ["click", "#unfilter"]]
+    _, whole, none, one, typed, cleared = looks(browser, made(fixture, 60, "whole"), actions,
+                                                size="1400,12000")
+
+    def lines(look: Any) -> list[str]:
+        return [row["line"] for row in look["rows"] if row["kind"] not in ("begin", "end")]
+
+    check(lines(none) == [] and none["rows"], "without nodes, only the faults remain")
+    check(lines(one) == [line for line in lines(whole) if "node 5" in line] != [],
+          "the filter of a node keeps its events, and its messages in both directions")
+    check(lines(typed) == [line for line in lines(one) if "count" not in line or "last" in line]
+          != lines(one), "the filter of a kind hides only those messages")
+    counts = [sum(f": {name} <" in line for line in lines(whole)) for name in ("count", "last count")]
+    check(whole["types"] == [f"count ({counts[0]})", f"last ({counts[1]})"],
+          "the kinds are listed with their counts")
+    check(cleared["rows"] == whole["rows"], "one click clears the filters")
+
+
+def check_search(browser: str, fixture: str) -> None:
+    page = made(fixture, 400, "whole")
+    run = data_of(page)
+    steps = [row[0] for row in run["timeline"] if "count <300>" in run["words"][row[6]]]
+    back = ["press", "Enter", {"shiftKey": True}]
+    actions = [["press", "f", {"ctrlKey": True}], ["type", "COUNT <300>"], "End", "Enter", "Enter",
+               back, back, "/", "Escape", "/", ["type", "no such text"], "Enter"]
+    _, focus, typed, idle, *found, _, _, _, missed, stays = looks(browser, page, actions)
+    check(focus["focus"] == "search", "Ctrl+F opens the page's own search")
+    check(typed["matches"] == f"{len(steps)} found" and len(steps) > 2,
+          "it counts the events that are folded or out of sight")
+    check(idle["step"] == 0, "a key in the search field does not move the diagram")
+    check([one["step"] for one in found] == [steps[0], steps[1], steps[0], steps[-1]]
+          and found[1]["matches"] == f"2 of {len(steps)}", "Enter and Shift+Enter go round")
+    for one in found:
+        [marked] = [row for row in one["rows"] if covers(one["current"][0], row)]
+        check("count <300>" in marked["label"], "the match is in sight and marked")
+    check(missed["matches"] == "0 found" and stays["step"] == steps[-1], "no match moves nothing")
+
+
+def check_jumps(browser: str, fixture: str) -> None:
+    page = made(fixture, 400, "whole")
+    actions = ["g", ["type", "200"], "Enter", ["address", "#step=12"], "Home", "n", "n", "n", "n",
+               ["click", "#leaders li:nth-child(2) button"],
+               ["click", "#all-faults li:last-child button"], "f", ["scroll", 4000],
+               ["resize", "600px"]]
+    first, _, _, jumped, linked, _, *faults, led, listed, _, scrolled, resized = looks(
+        browser, page, actions)
+    check(jumped["step"] == 200 and jumped["hash"] == "#step=200", "g goes to a step")
+    check([row["kind"] for row in jumped["rows"] if covers(jumped["cursor"], row)] == ["fold"],
+          "a step inside a fold marks that fold")
+    check(linked["step"] == 12, "#step= needs no reload")
+    check([one["step"] for one in faults] == [8, 10, 12, 14], "n skips the lost messages")
+    check([int(one.split()[1].rstrip(":")) for one in first["faults"]] == [8, 10, 12, 14]
+          and listed["step"] == 14, "each fault is listed once, and a click goes there")
+    check(first["leaders"] == ["step 1: node 3 leads", "step 10: node 2 leads",
+                               "step 20: node 3 leads"] and led["step"] == 10,
+          "so is each change of leader")
+    check(resized["rows"][0]["line"] == scrolled["rows"][0]["line"] and scrolled["rows"][0]["step"] > 14
+          and len(resized["rows"]) < len(scrolled["rows"]), "a resize keeps the position")
+    check(first["notice"] == "", "a whole run has no notice")
+
+
+def check_dropped(browser: str, fixture: str) -> None:
+    page = made(fixture, 60_000, "whole")
+    begins = data_of(page)["timeline"][0][0]
+    [seen] = looks(browser, page, [])
+    check(begins > 1 and f"only steps {begins} to 60000 of 60000" in seen["notice"],
+          "the page says which steps it has dropped")
+
+
+def check_divergence(browser: str, fixture: str) -> None:
+    """The case fails. Once the protocol is repaired, its replay passes and diverges."""
+    seen = {}
+    with tempfile.TemporaryDirectory(prefix="promtact-viewer.") as folder:
+        def call(*words: str) -> int:
+            return subprocess.run([fixture, *words], cwd=folder, capture_output=True,
+                                  env={**os.environ, "XDG_CACHE_HOME": folder}).returncode
+
+        pathlib.Path(folder, "s.json").write_text('{"seed": 1, "nodes": 3, "steps": 60}')
+        check(call("broken", "simulate", "-c", "s.json", "--out", "fails.json") == 1
+              and call("whole", "simulate", "-c", "s.json", "--out", "passes.json") == 0,
+              "both cases are recorded")
+        for case, code in (("passes", 0), ("fails", 1)):
+            check(call("whole", "replay", case + ".json", "--html", case + ".html") == code,
+                  f"the replay of the case that {case} exits with {code}")
+            page = pathlib.Path(folder, case + ".html").read_text()
+            check(data_of(page)["verdict"] == "pass", "its run passes")
+            [seen[case]] = looks(browser, page, [])
+    same, diverged = seen["passes"], seen["fails"]
+    check(same["verdict"] == "pass" and same["notice"] == "", "a faithful replay shows its pass")
+    check(diverged["verdict"] == "diverged" and diverged["colour"] != same["colour"],
+          "a diverged replay shows no green pass")
+    check("verdict is fail" in diverged["notice"] and "at event " in diverged["notice"],
+          "it names the recorded verdict and the first difference")
 
 
 def check_controls(browser, fixture):
@@ -205,6 +340,7 @@ def main():
         print("unsupported: no Chromium is installed (Debian package chromium)")
         return 77
     for part in (check_violation, check_marks, check_history, check_folds, check_large,
+                 check_filters, check_search, check_jumps, check_dropped, check_divergence,
                  check_controls):
         part(browser, sys.argv[1])
     return 0

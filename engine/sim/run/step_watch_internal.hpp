@@ -14,6 +14,7 @@ namespace promtact::sim {
 struct RunPosition {
     volatile std::uint64_t step = 0; // in progress; 0 while the cluster is constructed
     volatile bool checking = false;  // in the linearizability checker, not in the protocol
+    bool traps_failed_check = false; // the next check() that fails raises SIGTRAP for a debugger
 };
 inline thread_local RunPosition run_position;
 

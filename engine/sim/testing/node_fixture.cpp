@@ -3,6 +3,7 @@
 //
 // The C++ nodes of node/features_test.py. Each is correct unless the setting "bug" says otherwise.
 #include <algorithm>
+#include <cstdio>
 #include <map>
 #include <numeric>
 #include <set>
@@ -264,27 +265,15 @@ class Appender : public Planted<Ask> {
 struct Elements {
     std::set<std::int64_t> all{};
     [[nodiscard]] std::string describe() const { return to_string(all.size()) + " elements"; }
-    [[nodiscard]] std::string encode() const {
-        std::string bytes;
-        for (const std::int64_t one : all)
-            bytes += sim::to_bytes(one);
-        return bytes;
-    }
-    static std::optional<Elements> decode(std::string_view bytes) {
-        Elements elements;
-        for (; bytes.size() >= 8; bytes.remove_prefix(8))
-            elements.all.insert(*sim::from_bytes<std::int64_t>(std::string(bytes.substr(0, 8))));
-        return elements;
-    }
 };
 using SetMessage = std::variant<Ask, Elements>;
 
-/// A grow-only set over connections, whose message encodes itself.
+/// A grow-only set over connections, whose message holds a container.
 class GrowingSet
     : public sim::ModelNode<sim::SetModel, Planted<SetMessage, sim::ConnectedNode<SetMessage>>> {
   public:
     void on_boot() override {
-        elements_ = *Elements::decode(files().read("set").value_or(""));
+        elements_ = sim::from_bytes<Elements>(files().read("set")).value_or(Elements{});
         on_alarm(0);
     }
     void on_alarm(uint64_t /*timer*/) override {
@@ -299,7 +288,7 @@ class GrowingSet
     void on_operation(const sim::Request& request, const Input& input) override {
         if (input.read) return reply(request, {{elements_.all.begin(), elements_.all.end()}});
         elements_.all.insert(input.element);
-        files().save("set", elements_.encode());
+        files().save("set", sim::to_bytes(elements_));
         reply(request, {});
     }
 
@@ -334,8 +323,8 @@ class LastWriter : public Planted<Rumour> {
 };
 
 struct Text {
-    std::string text{};
-    [[nodiscard]] std::string describe() const { return text; }
+    std::string_view text{};
+    [[nodiscard]] std::string describe() const { return std::string(text); }
 };
 static_assert(!sim::Node<Text>::encodes_messages());
 
@@ -344,6 +333,21 @@ class Unencoded : public Planted<Text> {
     void on_start() override {}
     void on_timer(uint64_t /*timer*/) override {}
     void on_message(NodeId /*from*/, const Text& /*text*/) override {}
+    void on_request(const sim::Request& request) override { reject(request); }
+};
+
+/// Prints each of its timers. In step 20, bug 1 fails a check() and bug 2 an invariant.
+class Ticker : public Planted<Ask> {
+  public:
+    [[nodiscard]] bool is_sound() const { return !has_bug(2) || now() < 20; }
+    void on_start() override { set_timer(0, 1); }
+    void on_timer(uint64_t /*timer*/) override {
+        std::fprintf(stderr, "timer of node %u in step %lu\n", id().value(), now());
+        check(!has_bug(1) || now() < 20, "it ends in time");
+        broadcast({});
+        set_timer(0, 1);
+    }
+    void on_message(NodeId /*from*/, const Ask& /*ask*/) override {}
     void on_request(const sim::Request& request) override { reject(request); }
 };
 
@@ -362,6 +366,9 @@ int main(int argc, char** argv) {
     };
     const auto same_tables = [](const std::vector<const Gossip*>& nodes) {
         return std::ranges::count(nodes, nodes[0]->table, &Gossip::table) == std::ssize(nodes);
+    };
+    const auto all_sound = [](const std::vector<const Ticker*>& nodes) {
+        return std::ranges::all_of(nodes, &Ticker::is_sound);
     };
     const sim::NodeInjector mute{"node 1 is mute", [](const promtact::engine::Attempt& attempt) {
                                      return attempt.from != NodeId(1);
@@ -383,6 +390,7 @@ int main(int argc, char** argv) {
          planted<Cell>(
              "cell", {.answer_within = 50, .operations = {"crash-in-write"}, .kills = true}),
          planted<Appender>("appender", {.goals = {"an append fails"}}),
+         planted<Ticker>("ticker", {.invariants = {{"all are sound", all_sound}}}),
          planted<GrowingSet>("set", {.eventually_consistent = true}),
          planted<LastWriter>("lww", {.within = 50}), planted<Unencoded>("unencoded")});
 }

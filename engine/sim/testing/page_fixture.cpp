@@ -4,6 +4,7 @@
 // page_fixture <steps> <broken|whole|unsynced>: prints the page of a run in which everything
 // happens that a page can show: losses, copies, a crash, a pause, a slow disk, operations of
 // clients and, when broken, a violation. viewer_test.py opens it in a browser.
+// page_fixture <broken|whole> COMMAND...: the simulator's commands for that protocol.
 #include <cstdio>
 #include <cstring>
 #include <memory>
@@ -13,6 +14,7 @@
 #include <promtact/base/numbers.hpp>
 #include <promtact/engine/sim_disk.hpp>
 #include <promtact/sim/protocol.hpp>
+#include <promtact/sim/sim_main.hpp>
 #include <promtact/sim/viewer.hpp>
 
 #include "disk_register.hpp"
@@ -60,7 +62,8 @@ class Counters {
     [[nodiscard]] engine::Route route(const Count& count) const { return {count.from, count.to}; }
     [[nodiscard]] Digest128 digest(const Count& count) const { return {0, count.value}; }
     [[nodiscard]] std::string describe(const Count& count) const {
-        return "count <" + std::to_string(count.value) + ">";
+        return (count.from == NodeId(5) ? "last count <" : "count <") +
+               std::to_string(count.value) + ">";
     }
     [[nodiscard]] std::string describe(NodeId node) const {
         return "heard " + std::to_string(nodes_[node.value() - 1].heard);
@@ -93,10 +96,16 @@ class Counters {
     std::uint64_t requests_ = 0;
 };
 
-Protocol counters(std::uint64_t limit) {
+Protocol counters(bool broken) {
+    const std::uint64_t limit = broken ? 30 : ~std::uint64_t{0};
     Parts<Counters> parts;
     parts.make = [](const Scenario& scenario) {
         return std::make_unique<Counters>(scenario.nodes, scenario.seed);
+    };
+    // Node 3 leads while it runs.
+    parts.leader_term = [](const Counters&, NodeId node) {
+        return node == NodeId(2) || node == NodeId(3) ? std::optional<std::uint64_t>(node.value())
+                                                      : std::nullopt;
     };
     parts.prepare = [limit](Parts<Counters>::Engine& engine, Counters& cluster) {
         engine.watch("nobody hears of a high count", [&cluster, limit]() {
@@ -143,6 +152,11 @@ Case everything(std::uint64_t steps) {
 
 int main(int argc, char** argv) {
     using namespace promtact;
+    if (argc > 3) {
+        const bool broken = std::strcmp(argv[1], "broken") == 0;
+        argv[1] = argv[0];
+        return sim::sim_main(argc - 1, argv + 1, {sim::counters(broken)});
+    }
     const auto steps = argc == 3 ? parse_u64(argv[1]) : Result<std::uint64_t>(0);
     if (argc != 3 || !steps || *steps == 0) {
         std::fputs("usage: page_fixture <steps> <broken|whole|unsynced>\n", stderr);
@@ -154,8 +168,7 @@ int main(int argc, char** argv) {
             sim::render_page(unsynced, {sim::testing::restarts(*steps)}, "again").c_str(), stdout);
         return 0;
     }
-    const bool broken = std::strcmp(argv[2], "broken") == 0;
-    const sim::Protocol protocol = sim::counters(broken ? 30 : ~std::uint64_t{0});
+    const sim::Protocol protocol = sim::counters(std::strcmp(argv[2], "broken") == 0);
     std::fputs(
         sim::render_page(protocol, sim::everything(*steps), "page_fixture again").c_str(), stdout);
     return 0;

@@ -34,43 +34,6 @@ struct DescribedSegment {
         return std::visit([](const auto& one) { return text_of(one); }, message);
     }
 };
-
-/// The segment without its payload, and then the payload.
-template <class Message>
-struct Encoding<DescribedSegment<Message>> {
-    using Header = engine::Segment<bool>;
-    static constexpr bool exists = Encoding<Message>::exists;
-
-    template <class To, class From>
-    static To header_of(const From& from) {
-        To to;
-        to.route = from.route;
-        to.kind = static_cast<typename To::Kind>(from.kind);
-        to.port = from.port;
-        to.source = from.source;
-        to.target = from.target;
-        to.sequence = from.sequence;
-        to.acknowledged = from.acknowledged;
-        return to;
-    }
-    static std::string encode(const DescribedSegment<Message>& carrier) {
-        const std::optional<Message>& payload = carrier.segment.payload;
-        auto header = header_of<Header>(carrier.segment);
-        header.payload = payload.has_value();
-        return Encoding<Header>::encode(header) +
-               (payload ? Encoding<Message>::encode(*payload) : "");
-    }
-    static std::optional<DescribedSegment<Message>> decode(std::string_view bytes) {
-        const auto header = Encoding<Header>::decode(bytes.substr(0, sizeof(Header)));
-        if (!header) return std::nullopt;
-        DescribedSegment<Message> carrier{header_of<engine::Segment<Message>>(*header)};
-        if (header->payload != true) return carrier;
-        auto payload = Encoding<Message>::decode(bytes.substr(sizeof(Header)));
-        if (!payload) return std::nullopt;
-        carrier.segment.payload.emplace(*std::move(payload));
-        return carrier;
-    }
-};
 } // namespace detail
 
 /// send() opens a connection to the receiver if there is none. Messages from one node arrive in

@@ -16,6 +16,7 @@
 #pragma once
 
 #include <any>
+#include <format>
 #include <system_error>
 #include <type_traits>
 #include <variant>
@@ -159,7 +160,7 @@ class NodeBase {
     [[nodiscard]] std::uint32_t majority() const { return cluster_size() / 2 + 1; }
 
   protected:
-    /// Requires: the simulator constructs the node, through node_protocol()
+    /// Requires: node_protocol() or, in a unit test, a NodeHarness constructs the node
     NodeBase();
 
     /// This node's clock in ticks: one per step, unless a clock fault skews it. It keeps running
@@ -249,6 +250,9 @@ class NodeBase {
     detail::NodeHost& host_;
 };
 
+template <class N>
+class NodeHarness;
+
 /// The base class of your node. Message is a copyable type with `std::string describe() const`, or
 /// a std::variant of such types. The text labels the message in traces and enters the trace hash,
 /// so include every field that matters.
@@ -272,6 +276,9 @@ class Node : public NodeBase {
     }
 
   private:
+    template <class N>
+    friend class NodeHarness;
+
     struct TypedEnvelope final : detail::Envelope {
         [[nodiscard]] std::string describe() const override { return label_of(*message); }
         [[nodiscard]] std::string encode() const override {
@@ -422,3 +429,12 @@ node_protocol(const std::string& name, const NodeOptions<N>& options = {}, Argum
 }
 
 } // namespace promtact::sim
+
+/// std::format prints a NodeId, or any other identifier, as its number.
+template <class Tag, class Number>
+struct std::formatter<promtact::StrongId<Tag, Number>> : std::formatter<Number> {
+    template <class Context>
+    auto format(promtact::StrongId<Tag, Number> id, Context& context) const {
+        return std::formatter<Number>::format(id.value(), context);
+    }
+};
