@@ -41,8 +41,8 @@ Result<void> ServedProtocol::check() const {
     if (encodes_messages) return {};
     return Error{
         Errc::invalid_argument, 0,
-        "to run on a real cluster, a message that is not a plain struct needs: std::string "
-        "encode() const; static std::optional<Message> decode(std::string_view)"};
+        "a message with a pointer, view or union cannot be sent on a real cluster. Replace that "
+        "member, or add: std::string encode() const; static std::optional<Message> decode(std::string_view)"};
 }
 
 NodeServer::NodeServer(ServedProtocol protocol, wire::ClusterFile cluster, std::uint32_t id)

@@ -10,7 +10,6 @@
 
 #include <promtact/base/assert.hpp>
 #include <promtact/base/bytes.hpp>
-#include <promtact/sim/workloads.hpp>
 #include <promtact/wire/codec.hpp>
 
 #include "packets_internal.hpp"
@@ -35,11 +34,6 @@ void check_stream(std::span<const std::byte> bytes) {
     }
 }
 
-template <class T>
-void check_value(std::string_view bytes) {
-    if (const auto value = T::decode(bytes)) PROMTACT_ASSERT(value->encode() == bytes);
-}
-
 } // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
@@ -53,7 +47,5 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
         wire::end_frame(frame, 0, kind);
         check_stream(frame);
     }
-    check_value<sim::StringMap::Input>(promtact::text_of(bytes));
-    check_value<sim::StringMap::Output>(promtact::text_of(bytes));
     return 0;
 }

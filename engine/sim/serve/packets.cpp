@@ -5,14 +5,11 @@
 #include <concepts>
 #include <type_traits>
 
-#include <promtact/base/bytes.hpp>
-#include <promtact/sim/workloads.hpp>
 #include <promtact/wire/codec.hpp>
 
 #include "packets_internal.hpp"
 
-namespace promtact::sim {
-namespace serving {
+namespace promtact::sim::serving {
 namespace {
 
 constexpr std::size_t hello_bytes_max = 4096;
@@ -43,25 +40,6 @@ Result<std::optional<Decoded>> read_packet(const wire::Frame& frame) {
     if constexpr (std::same_as<T, Answer>) in.require(packet.failure <= failures.size());
     PROMTACT_TRY(in.finish("a packet"));
     return std::optional(Decoded{packet, frame.size()});
-}
-
-template <class... Fields>
-std::string encoded(const Fields&... all) {
-    wire::Bytes bytes;
-    wire::Writer out(bytes);
-    out(all...);
-    return std::string(text_of(bytes));
-}
-
-std::string_view text_or_empty(const std::optional<std::string>& text) {
-    return text ? std::string_view(*text) : std::string_view();
-}
-
-void read_optional(wire::Reader& in, std::optional<std::string>& value) {
-    bool present = false;
-    in(present, value.emplace());
-    in.require(present || value->empty());
-    if (!present) value.reset();
 }
 
 } // namespace
@@ -101,35 +79,4 @@ Result<std::optional<Decoded>> decode(std::span<const std::byte> input, Sender s
     return Error{Errc::format, 0, "unexpected kind of frame"};
 }
 
-} // namespace serving
-
-std::string StringMap::Input::encode() const {
-    return serving::encoded(
-        static_cast<std::uint8_t>(command), key, value, expected.has_value(),
-        serving::text_or_empty(expected));
-}
-
-std::optional<StringMap::Input> StringMap::Input::decode(std::string_view bytes) {
-    Input input;
-    std::uint8_t command = 0;
-    wire::Reader in(bytes_of(bytes));
-    in(command, input.key, input.value);
-    serving::read_optional(in, input.expected);
-    input.command = static_cast<engine::ClientCommand>(command);
-    in.require(input.command <= engine::ClientCommand::remove);
-    return in.finish("an input") ? std::optional(std::move(input)) : std::nullopt;
-}
-
-std::string StringMap::Output::encode() const {
-    return serving::encoded(swapped, value.has_value(), serving::text_or_empty(value));
-}
-
-std::optional<StringMap::Output> StringMap::Output::decode(std::string_view bytes) {
-    Output output;
-    wire::Reader in(bytes_of(bytes));
-    in(output.swapped);
-    serving::read_optional(in, output.value);
-    return in.finish("an output") ? std::optional(std::move(output)) : std::nullopt;
-}
-
-} // namespace promtact::sim
+} // namespace promtact::sim::serving

@@ -10,7 +10,6 @@
 #include <gtest/gtest.h>
 
 #include <promtact/base/bytes.hpp>
-#include <promtact/sim/workloads.hpp>
 
 #include "packets_internal.hpp"
 
@@ -30,9 +29,6 @@ class Generator {
         for (char& byte : one)
             byte = static_cast<char>(bits_());
         return one;
-    }
-    std::optional<std::string> optional_text() {
-        return below(2) == 0 ? std::nullopt : std::optional(text());
     }
     Packet packet(Sender sender) {
         const auto id = [this] { return static_cast<std::uint32_t>(bits_()); };
@@ -98,29 +94,6 @@ TEST(ServedPackets, ALargeFrameIsRefusedAtItsHeader) {
     EXPECT_FALSE(accepts(Sender::client, input_bytes_max + 2000));
     EXPECT_TRUE(accepts(Sender::node, message_bytes_max + 100));
     EXPECT_FALSE(accepts(Sender::node, message_bytes_max + 2000));
-}
-
-template <class T>
-void expect_exact_encoding(const T& value) {
-    const std::string bytes = value.encode();
-    EXPECT_TRUE(T::decode(bytes) == value);
-    EXPECT_FALSE(T::decode(bytes + '\0'));
-    for (std::size_t size = 0; size < bytes.size(); ++size)
-        EXPECT_FALSE(T::decode(bytes.substr(0, size)));
-}
-
-TEST(ServedPackets, StringsDecodeOnlyFromTheirWholeEncoding) {
-    for (std::uint64_t seed = 0; seed < seeds; ++seed) {
-        SCOPED_TRACE(seed);
-        Generator draw(seed);
-        expect_exact_encoding(
-            StringMap::Input{
-                static_cast<engine::ClientCommand>(seed % 4), draw.text(), draw.text(),
-                draw.optional_text()});
-        expect_exact_encoding(StringMap::Output{draw.optional_text(), seed % 2 == 0});
-    }
-    EXPECT_FALSE(
-        StringMap::Input::decode(StringMap::Input{engine::ClientCommand::open_session}.encode()));
 }
 
 } // namespace packets_test

@@ -346,8 +346,9 @@ Service::read_request(std::string_view model, std::string_view bytes, std::any& 
     if (bytes.size() > input_bytes_max) return invalid("a request has at most 2 MiB");
     input = codec.name.empty() ? detail::codec_of<StringMap>().decode_input(bytes)
                                : codec.decode_input(bytes);
-    if (!input.has_value()) return invalid("the request cannot be decoded");
     const auto* strings = std::any_cast<StringMap::Input>(&input);
+    if (!input.has_value() || (strings != nullptr && strings->command > Command::remove))
+        return invalid("the request cannot be decoded");
     if (!codec.name.empty()) return Request{.command = strings ? strings->command : Command::read};
     Result<Request> request = numbered(*strings);
     input.reset();
@@ -401,7 +402,8 @@ Result<std::string> Service::result_of(const engine::ClientAnswer& answer, const
     const auto* swapped = std::any_cast<bool>(&output);
     if ((codec.name.empty() || codec.name == StringMap::name) && (swapped || !output.has_value())) {
         const auto decimal = [](std::uint64_t value) { return std::to_string(value); };
-        bytes = StringMap::Output{answer.value.transform(decimal), swapped && *swapped}.encode();
+        bytes = detail::Encoding<StringMap::Output>::encode(
+            {answer.value.transform(decimal), swapped && *swapped});
     }
     if (!bytes) {
         misuse("the reply is not an Output of the node's model");

@@ -46,12 +46,6 @@ struct Forward {
     Input input{};
 
     [[nodiscard]] std::string describe() const { return std::to_string(request.id); }
-    [[nodiscard]] std::string encode() const { return to_bytes(request) + input.encode(); }
-    static std::optional<Forward> decode(std::string_view bytes) {
-        const auto head = from_bytes<Request>(std::string(bytes.substr(0, sizeof(Request))));
-        const auto rest = head ? Input::decode(bytes.substr(sizeof(Request))) : std::nullopt;
-        return rest ? std::optional(Forward{*head, *rest}) : std::nullopt;
-    }
 };
 
 /// Node 1 keeps strings in memory, and answers for all nodes. A test can take over its requests.

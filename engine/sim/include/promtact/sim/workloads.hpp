@@ -27,17 +27,11 @@ struct StringMap {
         std::string key{};
         std::string value{};                   // of a write or compare-and-set
         std::optional<std::string> expected{}; // of a compare-and-set; nullopt: the key is absent
-
-        [[nodiscard]] std::string encode() const;
-        static std::optional<Input> decode(std::string_view bytes);
         friend bool operator==(const Input&, const Input&) = default;
     };
     struct Output {
         std::optional<std::string> value{}; // of a read; nullopt: the key is absent
         bool swapped = false;               // of a compare-and-set
-
-        [[nodiscard]] std::string encode() const;
-        static std::optional<Output> decode(std::string_view bytes);
         friend bool operator==(const Output&, const Output&) = default;
     };
     static WorkloadType workload();
