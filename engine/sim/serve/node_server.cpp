@@ -42,7 +42,8 @@ Result<void> ServedProtocol::check() const {
     return Error{
         Errc::invalid_argument, 0,
         "a message with a pointer, view or union cannot be sent on a real cluster. Replace that "
-        "member, or add: std::string encode() const; static std::optional<Message> decode(std::string_view)"};
+        "member, or add: std::string encode() const; static std::optional<Message> "
+        "decode(std::string_view)"};
 }
 
 NodeServer::NodeServer(ServedProtocol protocol, wire::ClusterFile cluster, std::uint32_t id)

@@ -263,7 +263,7 @@ class HubClient final : public workload::Client {
     bool maelstrom_;
     std::uint64_t first_key_; // the simulator counts keys from 1
     std::uint64_t number_ = 0;
-    unsigned to_leader_ = 0; // requests until node_ gets one again
+    unsigned to_leader_ = 0;       // requests until node_ gets one again
     Phase phase_ = Phase::startup; // of the last request
     bool silent_ = false;          // node_ left the outcome of its last request unknown
 };

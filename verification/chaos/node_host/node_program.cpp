@@ -77,7 +77,8 @@ class NodeProgram {
         while (!(event = station_.from_hub()))
             PROMTACT_TRY(station_.wait(std::chrono::seconds(1)));
         read_clock();
-        PROMTACT_TRY(handle({"start", format_text(R"({},"files":{{{}}})", members_of(*event), files)}));
+        PROMTACT_TRY(
+            handle({"start", format_text(R"({},"files":{{{}}})", members_of(*event), files)}));
         station_.tell_hub("started");
         return {};
     }
