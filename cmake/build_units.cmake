@@ -2,7 +2,7 @@
 # Copyright the Promtact authors
 #
 # Which code is compiled with -Og, and which folders are compiled together with their subfolders.
-# docs/internals/building.md gives the reasons.
+# README.md gives the reasons.
 
 # Flags, reports and stored results.
 promtact_cold(promtact promtact_cli promtact_evidence promtact_fleet promtact_gates promtact_gates_commands
