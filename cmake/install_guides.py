@@ -22,7 +22,7 @@ from typing import Iterator, Optional
 FOLDERS = "base docs ebpf engine examples gates harness netns raft uring verification wal".split()
 # Pages about working on Promtact itself, and records of what was run. Their commands stay.
 UNCHANGED = re.compile(r"(CHANGELOG|CONTRIBUTING)\.md"
-                       r"|docs/(internals/(building|style)|reference/install)\.md"
+                       r"|docs/(internals/building|reference/install)\.md"
                        r"|(results|tools|harness/mutants)/.*")
 FENCE = re.compile(r"^( *```(\w*)\n)(.*?)(^ *```)", re.MULTILINE | re.DOTALL)
 GATES_FLAGS = {"DIRECTORY": "--directory", "DURATION": "--duration", "MAX_P99": "--max-p99",

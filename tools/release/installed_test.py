@@ -83,7 +83,7 @@ class Installed(unittest.TestCase):
     def test_no_command_of_a_user_guide_needs_the_source_tree(self):
         needing = []
         for page in [self.doc / "README.md", *self.doc.glob("docs/**/*.md")]:
-            if page.stem in ("building", "install", "style"):
+            if page.stem in ("building", "install"):
                 continue
             for kind, block in FENCE.findall(page.read_text("utf-8")):
                 for line in block.splitlines():

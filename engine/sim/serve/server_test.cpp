@@ -186,7 +186,8 @@ TEST_F(ServedNode, TheTemplateKeepsItsWritesWhileEachNodeAndThenAllRestart) {
     for (const char* key : {"1", "2", "3"})
         EXPECT_EQ(text_of(client.call({.key = key})), "42");
     EXPECT_EQ(text_of(client.call({.key = "4"})), "nil");
-    for (const Input& bad : {writing("a", "1"), writing("1", "0x1"), writing("0", "1")})
+    const Input unknown{Command::open_session, "1"};
+    for (const Input& bad : {writing("a", "1"), writing("1", "0x1"), writing("0", "1"), unknown})
         EXPECT_EQ(code_of(client.call(bad)), Errc::invalid_argument);
     EXPECT_EQ(code_of(servers.at(2).call({Command::remove, "1"})), Errc::refused);
 }
@@ -402,7 +403,7 @@ TEST_F(ServedNode, OnlyIntactMessagesOfAPeerReachTheNode) {
     std::atomic<int> received = 0;
     configure(2);
     found(store([&received](Store&, const Request&, const Input&) { ++received; }));
-    const std::string bytes = Forward().encode();
+    const std::string bytes = to_bytes(Forward());
     const serving::Message message{bytes};
     const auto answer_to = [&](void (*change)(serving::Hello&)) {
         serving::Hello changed = hello();
@@ -449,7 +450,7 @@ TEST_F(ServedNode, WithTlsOnlyAMembersCertificateMakesAPeer) {
     Client client = *Client::open(file, 2);
     const std::string value(300'000, 'v');
     ASSERT_TRUE(client.call(writing("k", value)));
-    const std::string bytes = Forward{{}, writing("k", "forged")}.encode();
+    const std::string bytes = to_bytes(Forward{{}, writing("k", "forged")});
     const std::vector<serving::Packet> packets{hello(), serving::Message{bytes}};
     EXPECT_THAT(
         last_words(dial(packets, *wire::TlsContext::load(files("client")))),

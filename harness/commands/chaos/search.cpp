@@ -17,7 +17,7 @@ ChaosSearchFlags::ChaosSearchFlags(FlagSet& flags) : flags_(flags) {
         "search: start runs for this long instead of --runs, such as 10m");
     flags.number(
         "jobs", jobs_, 0, 64,
-        "search: clusters at once; 0: one per core (at most 8; 1 without {data} or containers)");
+        "search: clusters at once; 0: 1 or 2 per core (1 without {data} or containers)");
     flags.flag("no-feedback", no_feedback_, "search: aim no fault at what earlier runs showed");
     flags.text(
         "weights=LIST", kinds_,

@@ -30,7 +30,7 @@ constexpr std::uint64_t age_hours_max = 100'000;
 
 constexpr std::string_view footer =
     R"(A host is a folder of campaigns, at any depth below DIR, and is named by its path from there.
-Each gate's newest result counts. DIR/hosts.txt is read like a file given to --expect.
+Its newest run that passed or failed counts. DIR/hosts.txt is read like a file given to --expect.
 
 examples:
   promtact gates summary fleet --html fleet.html

@@ -154,7 +154,8 @@ std::string Project::path_of(const std::filesystem::path& path) const {
 Result<Conversion> convert(std::string_view text, const Options& options) {
     Result<JsonValue> document = read_json(text, options.source, document_limits);
     if (!document) {
-        const char* hint = "\nthe input is what `docker compose config --format json` prints";
+        const char* hint =
+            "\nthe input is not YAML, but what `docker compose config --format json` prints";
         return Error{Errc::format, 0, document.error().context + hint};
     }
     Reading reading;
