@@ -417,9 +417,11 @@ class Searcher {
                     : format_text(
                           "a run with values of {} bytes ended as {}: {}", variation.value_bytes(),
                           to_string(result.verdict), result.reasons.at(0));
-        // A client that does not store `pad` does so at no size.
-        variation = refused && file_.plan().workload ? variation.without("valueBytes")
-                                                     : variation.with_smaller_values();
+        // A client that does not store `pad` does so at no size. Most vacuous runs owe that to
+        // their faults, so one repeat is enough.
+        const bool any_size =
+            refused ? file_.plan().workload.has_value() : result.verdict == Verdict::vacuous;
+        variation = any_size ? variation.without("valueBytes") : variation.with_smaller_values();
         run.proposal.variation = variation;
         if (result.verdict >= Verdict::invalid) {
             guide_.variations().limit_values(variation);

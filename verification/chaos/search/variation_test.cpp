@@ -90,6 +90,16 @@ TEST_F(ChaosVariation, ValuesThatDoNotWorkBecomeSmallerAndTheSearchStillPasses) 
     }
 }
 
+TEST_F(ChaosVariation, AVacuousRunWithLargeValuesIsRepeatedOnlyOnce) {
+    const SearchReport report = searched("", [](const Plan& plan, Report& run) {
+        if (plan.load.value_bytes > 0) run.add(Verdict::vacuous, "too few operations");
+    });
+    const auto padded =
+        std::ranges::count_if(plans, [](const Plan& one) { return one.load.value_bytes > 0; });
+    EXPECT_EQ(report.verdict, Verdict::pass);
+    EXPECT_EQ(padded, options.runs / 2);
+}
+
 TEST_F(ChaosVariation, ShrinkingKeepsOnlyTheSizeAndTheSettingThatMatter) {
     const std::string cluster = R"(, "cluster": {"args": ["{sync}", "{cache}"],
         "alternatives": {"sync": ["on", "off"], "cache": ["on", "off"]}})";
