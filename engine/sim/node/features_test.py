@@ -214,6 +214,9 @@ class Commands(Nodes):
         self.assertIn("std::string encode() const", done.stdout)
 
 
+HELLO = """read -r line; echo '{"name": "ticker"}'; read -r line"""
+
+
 class Recorded(Nodes):
     def record(self, bug: int) -> None:
         (self.home / "s.json").write_text(json.dumps(
@@ -240,7 +243,8 @@ class Replay(Recorded):
         for words, cause in ((["0"], "a step from 1 to 30"), (["31"], "a step from 1 to 30"),
                              (["check"], '"failure" or a step'), (["5"], "needs a debugger"),
                              (["failure"], "gdb -ex run --args"),
-                             (["5", "--", FIXTURE], "a node program runs in another")):
+                             (["5", "--", "sh", "-c", HELLO], "a node program runs in another"),
+                             (["5", "--", FIXTURE], "a C++ node, so run its own")):
             done = self.call("replay", "case.json", "--break", *words)
             self.assertEqual(done.returncode, 2, done.stdout)
             self.assertIn(cause, done.stdout)

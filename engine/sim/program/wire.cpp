@@ -363,6 +363,8 @@ bool scan_answer(std::string_view line, std::uint64_t seq, Answer& answer) {
 } // namespace
 
 Result<Hello> read_hello(std::string_view line) {
+    if (line == own_host_answer)
+        return Error{Errc::format, 0, "this is a C++ node, so run its own `sweep` or `simulate`"};
     JsonProblems problems;
     const auto root = parse_json(line, problems, {.bytes_max = line_bytes_max});
     if (!problems.empty()) return first_problem(problems);

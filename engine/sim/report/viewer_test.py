@@ -44,7 +44,7 @@ PROBE = """
     notice: texts("#notice:not([hidden])").join(), faults: texts("#all-faults button"),
     leaders: texts("#leaders button"), types: texts("#type-filter label"),
     matches: texts("#matches")[0], current: all("#lanes .found.current").map(box),
-    cursor: box(all("#lanes .cursor")[0]), focus: document.activeElement.id,
+    cursor: all("#lanes .cursor").map(box)[0], focus: document.activeElement.id,
     colour: getComputedStyle(all("#verdict")[0]).backgroundColor,
     hash: location.hash, shown: all("#lanes *").length});
   const seen = [look()];

@@ -246,7 +246,7 @@ class Cell : public Planted<Ask> {
 class Appender : public Planted<Ask> {
   public:
     void on_start() override {
-        check(now() == 1, "an error that has a handler crashes no node");
+        check(!files().read("log"), "an error that has a handler crashes no node");
         files().save("log", "");
         on_timer(0);
     }

@@ -92,7 +92,7 @@ TEST_F(ChaosVariation, ValuesThatDoNotWorkBecomeSmallerAndTheSearchStillPasses) 
 
 TEST_F(ChaosVariation, AVacuousRunWithLargeValuesIsRepeatedOnlyOnce) {
     const SearchReport report = searched("", [](const Plan& plan, Report& run) {
-        if (plan.load.value_bytes > 0) run.add(Verdict::vacuous, "too few operations");
+        if (plan.load.value_bytes > 0) run.ended_early = true;
     });
     const auto padded =
         std::ranges::count_if(plans, [](const Plan& one) { return one.load.value_bytes > 0; });

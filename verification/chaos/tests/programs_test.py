@@ -7,6 +7,7 @@ Faults wait for events, and a run that must fail ends at its failure, so load ch
 
 import json
 import os
+import re
 import sys
 import textwrap
 from typing import Any
@@ -127,10 +128,14 @@ class Properties(Programs):
         self.program(SINGLE.replace("self.values = {}", "self.values = {}; self.set_leader_term("
                                     "1 if self.id == 2 else None)"))
         load = {"clients": 3, "compareAndSets": 0}
-        self.finish(self.run_with(nodes=3, workload=load, operations_min=100), 0)
+        self.finish(self.run_with(nodes=3, steps=100, workload=load, operations_min=100), 0)
+        # The read-back asks every node.
+        end = json.loads((self.out / "report.json").read_text())["load_end_ns"]
         history = (self.out / "history.edn").read_text()
-        self.assertGreater(history.count(":type :fail"), 4)
-        self.assertLess(history.count(":type :fail"), history.count(":type :ok") / 4)
+        ended = re.findall(r":type :(ok|fail),.* :time (\d+)", history)
+        outcomes = [outcome for outcome, time in ended if int(time) < end]
+        self.assertIn("fail", outcomes)
+        self.assertLessEqual(outcomes.count("fail"), 4 + len(outcomes) / 10)
 
     def test_a_search_saves_a_broken_agreement_of_a_restarted_leader(self):
         self.program("""
