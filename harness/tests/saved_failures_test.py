@@ -127,6 +127,7 @@ class SavedFailures(unittest.TestCase):
         (new / "runs/1/notes").rename(new / "runs/notes")
         self.expect(f"{replay} --out {new} --save {new}/failure.json", 1, "lost writes")
         self.assertEqual((new / "runs/notes").read_text(), "mine")
+        self.expect(f"chaos --yes-really -c {new}/previous-1/failure.json", 1, "lost")
         self.expect(f"{replay} --save copy.json", 1, "lost writes", umask=0)
         self.expect_private(self.home / "copy.json")  # as the directory above the scenario is
 

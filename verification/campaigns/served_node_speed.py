@@ -37,7 +37,8 @@ def measure(build: str, tokens: int, folder: Path) -> str:
     scenario, out = folder / "ring.json", folder / "out"
     scenario.write_text(json.dumps(
         {"seed": 1, "nodes": NODES, "steps": 40 * (SECONDS + 2), "settings": {"tokens": tokens}}))
-    command = [promtact, "chaos", "-c", str(scenario), "--yes-really", "--out", str(out), "--", ring]
+    command = [promtact, "chaos", "-c", str(scenario), "--yes-really", "--out", str(out),
+               "--", ring]
     with subprocess.Popen(command, text=True, stdout=subprocess.PIPE,
                           stderr=subprocess.STDOUT) as run:
         while run.poll() is None and len(received(out)) < NODES:

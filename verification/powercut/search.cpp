@@ -139,7 +139,18 @@ class Search {
 
     Step follow(const FailingState& failing) {
         if (failing.outcome.hasty) return follow_late_check(failing);
+        const bool interrupted_before = options_.interrupted();
         options_.progress(explorer_->spent.states, "crash states; shrinking");
+        Step ending = repeat_and_explain(failing);
+        if (!interrupted_before && options_.interrupted() && report_.causes.empty()) {
+            report_.warnings.push_back(
+                failing.outcome.symptom + " on a crash state, but the interrupt came before its "
+                                          "cause was found. Repeat this command");
+        }
+        return ending;
+    }
+
+    Step repeat_and_explain(const FailingState& failing) {
         PROMTACT_TRY_ASSIGN(const bool repeated, fails_alone(failing));
         if (repeated) return explainer_->explain(failing);
         if (failing.restarted == nullptr) return use_one_job(failing.outcome);

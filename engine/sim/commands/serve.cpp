@@ -161,7 +161,7 @@ int run_client(const Tool& tool, std::span<const std::string> arguments) {
     flags.flag("json", json, "print the reply as JSON");
     flags.positionals("REQUEST", words, 1, 4, requests);
     flags.footer(footer(
-        tool, {"client write 1 42", "client read 1"},
+        tool, {"client write 1 42", "client read 1", "client write -- key -value"},
         "  0  done\n  2  usage or a bad file\n  3  no such key, no swap, or rejected\n"
         "  4  no node was reached\n  6  the outcome is unknown\n"));
     if (const auto exit = flags.parse(arguments)) return *exit;

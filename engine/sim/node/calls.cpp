@@ -57,7 +57,11 @@ const std::any* NodeBase::input_of(const Request& request) const {
 void NodeBase::reply_with(const Request& request, std::any output) {
     detail::NodeServer* server = host_.world_.server;
     const auto* strings = std::any_cast<StringMap::Output>(&output);
-    if (strings != nullptr && (server == nullptr || !server->passes_strings())) {
+    detail::CallLog* calls = host_.world_.calls.get();
+    // A unit test gives its own strings, and has a call for each such request.
+    const bool as_strings =
+        server != nullptr ? server->passes_strings() : calls != nullptr && calls->find(request.id);
+    if (strings != nullptr && !as_strings) {
         if (request.command == Command::compare_and_set)
             return reply_cas(request, strings->swapped);
         if (request.command != Command::read || !strings->value) return reply(request);
@@ -66,7 +70,6 @@ void NodeBase::reply_with(const Request& request, std::any output) {
         return reply(request, value);
     }
     if (server != nullptr) return server->reply_with(request, std::move(output));
-    detail::CallLog* calls = host_.world_.calls.get();
     if (calls == nullptr) return host_.misuse("reply_with() in the register workload: use reply()");
     const Call* call = calls->find(request.id);
     if (call == nullptr) {

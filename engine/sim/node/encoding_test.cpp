@@ -22,6 +22,7 @@
 #include <gtest/gtest.h>
 
 #include <promtact/base/choice.hpp>
+#include <promtact/base/text/format.hpp>
 #include <promtact/sim/node.hpp>
 
 #include "../testing/encoded_sample.hpp"
@@ -261,7 +262,7 @@ TEST(Encoding, APlainStructIsStoredAsInRelease0_10) {
 }
 
 TEST(Encoding, ANodeIdIsFormattedAsItsNumber) {
-    EXPECT_EQ(std::format("{} {:02x}", NodeId(3), NodeId(10)), "3 0a");
+    EXPECT_EQ(format_text("{} {:02x}", NodeId(3), NodeId(10)), "3 0a");
 }
 
 #if __has_builtin(__builtin_clear_padding)

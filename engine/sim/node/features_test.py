@@ -282,7 +282,8 @@ class Debugger(Recorded):
         self.assertIn("exited normally", after)
 
     def test_it_says_if_there_is_no_such_stop(self) -> None:
-        for bug, where, text in ((0, "failure", "does not fail"), (1, "25", "ended before step 25")):
+        for bug, where, text in ((0, "failure", "does not fail"),
+                                 (1, "25", "ended before step 25")):
             before, after = self.debug(bug, where)
             self.assertIn(text, before)
             self.assertEqual(after, "")

@@ -17,6 +17,7 @@
 #include <promtact/base/assert.hpp>
 #include <promtact/base/text/format.hpp>
 #include <promtact/sim/testing/node_harness.hpp>
+#include <promtact/sim/workloads.hpp>
 
 #include "host_internal.hpp"
 #include "run/call_log_internal.hpp"
@@ -40,6 +41,21 @@ void preload(NodeDisk& disk, const std::string& name, std::string content) {
         disk.call({.kind = IoKind::sync_all}) >= 0 && disk.call({.kind = IoKind::sync_dir}) >= 0;
     PROMTACT_ASSERT(stored);
 }
+
+/// The register workload has no calls of its own, and a test needs them for the strings of a
+/// StringMap.
+class StringCalls final : public WorkloadRun {
+  public:
+    Invocation generate(Draw& /*draw*/) override { return {}; }
+    [[nodiscard]] std::optional<std::string>
+    describe(const std::any& /*input*/, const std::any& output) const override {
+        return output.type() == typeid(StringMap::Output) ? std::optional("output") : std::nullopt;
+    }
+    HistoryReport
+    check(std::span<const Call> /*calls*/, const std::function<bool()>& /*give_up*/) override {
+        return {};
+    }
+};
 
 } // namespace
 
@@ -155,9 +171,15 @@ Request SingleNode::request(Request request) {
 }
 
 Request SingleNode::invoke(Invocation invocation) {
-    CallLog* calls = state_->world.calls.get();
+    std::unique_ptr<CallLog>& calls = state_->world.calls;
+    const auto* strings = std::any_cast<StringMap::Input>(&invocation.input);
+    const std::optional command = strings ? std::optional(strings->command) : std::nullopt;
+    if (command && !calls)
+        calls = std::make_unique<CallLog>("strings", std::make_unique<StringCalls>());
     PROMTACT_ASSERT(calls != nullptr);
-    return request(calls->invoke_last(0, std::move(invocation)));
+    Request made = calls->invoke_last(0, std::move(invocation));
+    made.command = command.value_or(made.command);
+    return request(made);
 }
 
 AdminAnswer SingleNode::admin(const AdminOperation& operation) {

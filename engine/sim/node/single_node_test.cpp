@@ -210,5 +210,31 @@ TEST(NodeHarness, ATestSeesOperationsAndMessagesWithoutTheirCarriers) {
     EXPECT_EQ(node.take_sent().at(0).message.term, 7U);
 }
 
+/// Keeps one string, whatever the key.
+class Note : public ModelNode<StringMap, Node<Vote>> {
+  public:
+    void on_start() override {}
+    void on_timer(std::uint64_t /*timer*/) override {}
+    void on_message(NodeId /*from*/, const Vote& /*vote*/) override {}
+    void on_operation(const Request& request, const Input& input) override {
+        if (request.command == Command::read) return reply(request, {text_});
+        text_ = input.key + input.value;
+        reply(request, {});
+    }
+    [[nodiscard]] std::string describe() const override { return {}; }
+
+  private:
+    std::optional<std::string> text_{};
+};
+
+TEST(NodeHarness, AStringMapGetsAndAnswersTheStringsOfTheTest) {
+    NodeHarness<Note> node;
+    node.operation({Command::write, "a/", "x\n"});
+    node.operation({.key = "a/"});
+    const std::vector<Answer> answers = node.take_answers();
+    EXPECT_EQ(node.output_of(answers.at(0)), StringMap::Output{});
+    EXPECT_EQ(node.output_of(answers.at(1)).value, "a/x\n");
+}
+
 } // namespace single_node_test
 } // namespace promtact::sim

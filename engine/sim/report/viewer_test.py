@@ -193,7 +193,8 @@ def check_folds(browser, fixture):
     run = data_of(page)
     folded, opened, unfolded, again = (
         one["rows"] for one in
-        open_page(browser, page, [["click", "#lanes .fold text"], "f", "f"], size="1400,12000")["seen"])
+        open_page(browser, page, [["click", "#lanes .fold text"], "f", "f"],
+                  size="1400,12000")["seen"])
     counts = [fold["count"] for fold in run["folds"]]
     check(sum(row["kind"] == "fold" for row in folded) == len(counts) > 1
           and len(folded) == len(run["timeline"]) - sum(counts) + len(counts),
@@ -239,7 +240,8 @@ def check_filters(browser: str, fixture: str) -> None:
           "the filter of a node keeps its events, and its messages in both directions")
     check(lines(typed) == [line for line in lines(one) if "count" not in line or "last" in line]
           != lines(one), "the filter of a kind hides only those messages")
-    counts = [sum(f": {name} <" in line for line in lines(whole)) for name in ("count", "last count")]
+    counts = [sum(f": {name} <" in line for line in lines(whole))
+              for name in ("count", "last count")]
     check(whole["types"] == [f"count ({counts[0]})", f"last ({counts[1]})"],
           "the kinds are listed with their counts")
     check(cleared["rows"] == whole["rows"], "one click clears the filters")
@@ -283,8 +285,9 @@ def check_jumps(browser: str, fixture: str) -> None:
     check(first["leaders"] == ["step 1: node 3 leads", "step 10: node 2 leads",
                                "step 20: node 3 leads"] and led["step"] == 10,
           "so is each change of leader")
-    check(resized["rows"][0]["line"] == scrolled["rows"][0]["line"] and scrolled["rows"][0]["step"] > 14
-          and len(resized["rows"]) < len(scrolled["rows"]), "a resize keeps the position")
+    check(resized["rows"][0]["line"] == scrolled["rows"][0]["line"]
+          and scrolled["rows"][0]["step"] > 14 and len(resized["rows"]) < len(scrolled["rows"]),
+          "a resize keeps the position")
     check(first["notice"] == "", "a whole run has no notice")
 
 

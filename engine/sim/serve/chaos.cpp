@@ -323,7 +323,7 @@ int ServedProtocol::operator()() const {
     std::string line;
     std::getline(std::cin, line);
     if (line == program::hello_event) {
-        std::cout << program::own_host_answer << std::endl;
+        std::cout << program::own_host_answer << '\n' << std::flush;
         return 0;
     }
     const Result<JsonValue> launch = read_json(line, "launch");

@@ -299,7 +299,8 @@ Result<AdminAnswer> Service::administer(const AdminOperation& operation) {
         if (cluster_.find(target.value()) == nullptr)
             return invalid(format_text("the cluster has no node {}", target.value()));
     }
-    // The job has the only reference to the promise, so its end without an answer breaks that.
+    // The promise is shared because a job must be copyable. The job has the only reference, so its
+    // end without an answer breaks the promise.
     auto promise = std::make_shared<std::promise<Tried>>();
     std::future<Tried> tried = promise->get_future();
     const bool posted = post([this, operation, answer = std::move(promise)] {

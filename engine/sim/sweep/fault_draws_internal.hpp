@@ -48,6 +48,9 @@ void add_mixed_faults(
 /// leave out the scenario's `own` crashes and restarts from a drawn step on.
 void omit_late_restarts(Case& run, std::size_t own);
 
+/// A power cut can keep a part of one write. In some seeds, those of all nodes do so.
+void add_torn_writes(Scenario& scenario, const FaultWeights& weights);
+
 /// How many of the seed's faults follow the events of its run.
 std::uint32_t
 pursuing_faults(const StrategyOptions& options, const Protocol& protocol, std::uint64_t seed);

@@ -8,6 +8,8 @@
 // and a failure can name the faults that it needs.
 #include <algorithm>
 
+#include <promtact/sim/program_wire.hpp>
+
 #include "fault_draws_internal.hpp"
 #include "shrink/case_edits_internal.hpp"
 
@@ -16,6 +18,7 @@ namespace {
 
 constexpr Purpose mixed_purpose = user_purpose(12);
 constexpr Purpose omission_purpose = user_purpose(13);
+constexpr Purpose tear_purpose = user_purpose(25);
 /// Far more than a working clock drifts, and less than the margin of any careful lease.
 constexpr std::uint64_t drift_ppm_max = 20'000;
 /// Faults this close fall into the same round of messages or the same sync.
@@ -153,6 +156,22 @@ void add_mixed_faults(
             ++n;
         }
     }
+}
+
+void add_torn_writes(Scenario& scenario, const FaultWeights& weights) {
+    const bool only_kills = setting_of(scenario, std::string(program::kill_setting), 0) == 100;
+    // The fault also rules out kills, so most seeds go without it.
+    if (only_kills || !weights.allows(FaultKind::crash) || last_of_faults(scenario) <= 1 ||
+        !Draws(scenario.seed, tear_purpose, 0).chance(1, 4))
+        return;
+    Fault torn{
+        .kind = FaultKind::disk,
+        .start = Step(1),
+        .end = Step(last_of_faults(scenario)),
+        .params = DiskParams{.fault = DiskFault::torn}};
+    for (std::uint32_t id = 1; id <= scenario.nodes; ++id)
+        torn.a.emplace_back(id);
+    scenario.faults.push_back(std::move(torn));
 }
 
 void omit_late_restarts(Case& run, std::size_t own) {

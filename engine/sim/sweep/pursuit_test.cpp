@@ -141,6 +141,32 @@ TEST(Pursuit, ASessionThatTakesInNoFaultGetsTheSamePlan) {
     }
 }
 
+/// Appends records of 2 sectors, and takes each for whole when it starts.
+class Logger final : public Node<Beat> {
+  public:
+    void on_start() override {
+        const std::optional<std::string> log = files().read("log");
+        if (!log) files().save("log", "");
+        check(!log || (log->size() % 1024 == 0 && !log->contains('\0')), "records are whole");
+        set_timer(0, 1);
+    }
+    void on_timer(std::uint64_t timer) override {
+        files().append("log", std::string(1024, 'x'));
+        files().sync("log");
+        set_timer(timer, 2);
+    }
+    void on_request(const Request& request) override { reject(request); }
+    void on_message(NodeId /*from*/, const Beat& /*message*/) override {}
+    [[nodiscard]] std::string describe() const override { return {}; }
+};
+
+TEST(Pursuit, APlainSweepTearsAWrite) {
+    const auto report =
+        sweep(node_protocol<Logger>("logger"), calm(), {.strategy = plain(), .seeds = 50});
+    ASSERT_EQ(report->failures.size(), 1U);
+    EXPECT_EQ(report->failures[0].outcome.property, "records are whole");
+}
+
 TEST(Pursuit, KeepsToTheWeightsTheCountAndTheCalmEnd) {
     StrategyOptions options = plain();
     options.faults = 9;

@@ -96,20 +96,6 @@ std::string fingerprint(const fs::path& out, const fs::path& relative) {
     return to_hex(sha256(facts));
 }
 
-Result<void>
-remove_listed(const fs::path& out, const Paths& paths, const std::set<std::string>& listed) {
-    for (const fs::path& path : paths) {
-        if (!listed.contains(fingerprint(out, path)))
-            return refusal(out / path, "was added or changed after the last run");
-    }
-    for (auto path = paths.rbegin(); path != paths.rend(); ++path) {
-        std::error_code error;
-        fs::remove(out / *path, error);
-        if (error) return Error::from_errno(error.value(), "remove " + (out / *path).string());
-    }
-    return {};
-}
-
 // Without a list, what is newer than the final report is still known to be the user's.
 Result<void> check_unlisted(const fs::path& out, const Paths& paths, const fs::path& last) {
     std::error_code error;
@@ -143,6 +129,26 @@ Result<fs::path> set_aside(const fs::path& out, const Paths& paths) {
     return aside;
 }
 
+// A saved failure may have taken long to find, so it is kept.
+Result<void> remove_listed(
+    const fs::path& out, const Paths& paths, const std::set<std::string>& listed,
+    const std::function<void(const std::string&)>& note) {
+    for (const fs::path& path : paths) {
+        if (!listed.contains(fingerprint(out, path)))
+            return refusal(out / path, "was added or changed after the last run");
+    }
+    if (std::ranges::contains(paths, fs::path("failure.json"))) {
+        PROMTACT_TRY_ASSIGN(const auto aside, set_aside(out, {"failure.json", "failure.origin"}));
+        note("moved the last search's failure.json to " + aside.string());
+    }
+    for (auto path = paths.rbegin(); path != paths.rend(); ++path) {
+        std::error_code error;
+        fs::remove(out / *path, error);
+        if (error) return Error::from_errno(error.value(), "remove " + (out / *path).string());
+    }
+    return {};
+}
+
 Result<void>
 clear(const fs::path& out, OutputKind kind, const std::function<void(const std::string&)>& note) {
     const Layout& layout = layout_of(kind);
@@ -151,7 +157,7 @@ clear(const fs::path& out, OutputKind kind, const std::function<void(const std::
     PROMTACT_TRY_ASSIGN(const auto text, read_text_file(out / layout.marker, Bytes{1U << 30}));
     std::istringstream lines(text);
     const std::set<std::string> listed(std::istream_iterator<std::string>(lines), {});
-    if (listed.contains(list_end)) return remove_listed(out, paths, listed);
+    if (listed.contains(list_end)) return remove_listed(out, paths, listed, note);
     PROMTACT_TRY(check_unlisted(out, paths, out / layout.last));
     PROMTACT_TRY_ASSIGN(const fs::path aside, set_aside(out, paths));
     note("the last " + layout.noun + " left no list of its files; moved them to " + aside.string());

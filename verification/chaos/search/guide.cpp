@@ -390,7 +390,8 @@ Proposal Guide::propose(std::uint64_t seed) {
         }
         used += episode->faults();
         step = proposal.items.back().slot_end + dice.below(1 + steps / options_.faults / 2);
-        if (!episode->moment->name.empty()) targets.push_back(episode->moment->name);
+        const std::string& target = episode->moment->name;
+        if (!target.empty() && !std::ranges::contains(targets, target)) targets.push_back(target);
         if (step >= test_end) break;
         if (!file_.fits(step + meter_.pace().length_ns(4) / file_.plan().scenario.tick_ns)) break;
     }

@@ -75,7 +75,9 @@ Result<std::vector<FailingState>> confirm_cause(
         if (finding.stuck) confirmer.hang_limit = usual_limit + std::chrono::seconds(2);
         if (!confirmer.can_try(failing)) continue;
         const std::string name(to_string(kind));
-        session.options.progress(report.causes.size(), "causes; confirming on " + name);
+        const std::size_t causes = report.causes.size();
+        session.options.progress(
+            causes, (causes == 1 ? "cause; confirming on " : "causes; confirming on ") + name);
         const Result<void> host = block::check_host(kind);
         auto real = host ? confirmer.confirm(failing, cause, other) : host.error();
         if (!real && session.options.interrupted()) return real.error();

@@ -70,6 +70,21 @@ class Answers(Case):
         self.assertRegex(found, r'^found in the model: write\("f".*; sync "f" before exiting')
         self.assertEqual(running.returncode, 130)
 
+    def test_an_interrupt_while_shrinking_says_that_a_state_has_failed(self) -> None:
+        # The checker rejects a state once, and waits when it gets such a state again.
+        stalls = f"cd {self.work}; [ ! -e failed ] || {{ : >stalled; sleep 600; }}; : >failed"
+        checker = f"! read done || grep -q new f || {{ {stalls}; exit 1; }}"
+        with subprocess.Popen(
+                [PROMTACT, "powercut", "--setup", ":>f", "--timeout", "10m", "--share", ".",
+                 "--jobs", "1", "--checker", checker, "--", "sh", "-c", "echo new >>f"],
+                cwd=self.work, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                text=True) as running:
+            while running.poll() is None and not (self.work / "stalled").exists():
+                time.sleep(0.01)
+            running.send_signal(signal.SIGINT)
+            self.assertIn("the interrupt came before its cause was found", running.communicate()[0])
+        self.assertEqual(running.returncode, 130)
+
     def test_many_causes_fit_40_lines_and_their_accept_lines_are_complete(self):
         command = ("--confirm", "none", "--keep-going", "--setup", "echo old | tee f g h i",
                    "--", "sh", "-ec", "for n in f g h i; do echo new >t$n; mv t$n $n; done")

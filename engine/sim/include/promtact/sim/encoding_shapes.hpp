@@ -67,6 +67,7 @@ concept OnlyNumbers = requires {
     typename std::bool_constant<(void(std::bit_cast<T>(std::array<char, sizeof(T)>{})), true)>;
 };
 
+/// Decides IsPlain for a type that is no optional, array or variant.
 template <class T>
 constexpr bool is_plain() {
     constexpr bool is_struct =
@@ -79,14 +80,19 @@ constexpr bool is_plain() {
     }
 }
 
+/// Any type without a specialisation below.
 template <class T>
 struct IsPlain : std::bool_constant<is_plain<T>()> {};
+/// An optional is plain if its value is.
 template <class T>
 struct IsPlain<std::optional<T>> : IsPlain<T> {};
+/// An array is plain if its elements are.
 template <class T, std::size_t size>
 struct IsPlain<std::array<T, size>> : IsPlain<T> {};
+/// So is a C array.
 template <class T, std::size_t size>
 struct IsPlain<T[size]> : IsPlain<T> {}; // NOLINT(modernize-avoid-c-arrays): users have them
+/// A variant is plain if all its alternatives are.
 template <class... Ts>
 struct IsPlain<std::variant<Ts...>> : std::conjunction<IsPlain<Ts>...> {};
 
@@ -216,8 +222,10 @@ concept Number =
 
 template <class T>
 concept Map = requires { typename T::mapped_type; };
+/// What a decoder inserts into a container.
 template <class T>
 struct ElementOf : std::type_identity<typename T::value_type> {};
+/// A map's own value_type has a constant key, which cannot be filled in.
 template <Map T>
 struct ElementOf<T> : std::type_identity<std::pair<typename T::key_type, typename T::mapped_type>> {
 };
@@ -233,6 +241,7 @@ template <template <class...> class Template, class... Ts>
 inline constexpr bool is_container<Template<Ts...>> =
     (std::is_same_v<Ts, typename Template<Ts...>::allocator_type> || ...);
 
+/// Returns the Shape of a type that is no optional, variant or array.
 template <class T>
 auto shape_of() {
     if constexpr (std::is_const_v<T> || std::is_same_v<T, long double>) {
@@ -252,8 +261,10 @@ auto shape_of() {
     }
 }
 
+/// The Shape of any type.
 template <class T>
 struct ShapeOf : decltype(shape_of<T>()) {};
+/// An optional has its value as its only part.
 template <class T>
 struct ShapeOf<std::optional<T>> : Shape<Form::optional, T> {};
 template <class... Ts>

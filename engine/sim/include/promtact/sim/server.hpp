@@ -35,6 +35,7 @@ namespace serving {
 class Service;
 class Caller;
 
+/// Decodes an answer. Errors: those of the answer; indeterminate, if it is no Output
 template <class Model>
 Result<typename Model::Output> output_in(Result<std::string> answer) {
     if (!answer) return std::move(answer).error();
