@@ -107,9 +107,10 @@ Result<std::string> Caller::call(std::string_view model, std::string_view input)
 Result<Client> Client::open(const std::string& cluster_file, std::uint32_t first) {
     PROMTACT_TRY_ASSIGN(wire::ClusterFile cluster, serving::load_cluster(cluster_file, first));
     std::optional<wire::TlsContext> tls;
-    if (cluster.tls && (cluster.tls->cert.empty() || cluster.tls->key.empty()))
+    if (cluster.tls && (cluster.tls->cert.empty() || cluster.tls->key.empty())) {
         return Error{
             Errc::format, 0, cluster_file + R"(: a client needs "cert" and "key" in "tls")"};
+    }
     if (cluster.tls) {
         PROMTACT_TRY_ASSIGN(tls, wire::TlsContext::load(*cluster.tls));
     }

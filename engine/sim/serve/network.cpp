@@ -162,9 +162,9 @@ void Network::dial(std::uint32_t node) {
     if (!link.lookup.valid() && (link.hosts.empty() || wire::expired(link.next_lookup)))
         link.lookup = wire::look_up(address.host);
     if (link.lookup.valid() && link.lookup.wait_for(milliseconds()) == std::future_status::ready) {
-        wire::Addresses found = link.lookup.get();
+        const wire::Addresses found = link.lookup.get();
         link.next_lookup = wire::after(refusal_pause);
-        if (found) link.hosts = *std::move(found);
+        if (found) link.hosts = *found;
         if (link.hosts.empty()) return fail_link(node, found.error().context, refusal_pause);
     }
     if (link.hosts.empty()) return;

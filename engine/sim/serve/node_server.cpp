@@ -297,8 +297,11 @@ std::error_code NodeServer::try_io(const std::function<void()>& io) {
     const int error = *std::exchange(attempt_, std::nullopt);
     if (error == 0) return {};
     auto stored = files_.read_all();
-    if (stored) host_->cache_ = *std::move(stored);
-    if (!stored) stop(std::move(stored).error());
+    if (stored) {
+        host_->cache_ = *std::move(stored);
+    } else {
+        stop(std::move(stored).error());
+    }
     return {error, std::generic_category()};
 }
 

@@ -47,7 +47,7 @@ Error stopped_before() {
 
 /// Only one spelling is allowed, or two strings would be the same key.
 Result<std::uint64_t> number_in(const std::string& text) {
-    const Result<std::uint64_t> number = parse_u64(text);
+    Result<std::uint64_t> number = parse_u64(text);
     if (number && std::to_string(*number) == text) return number;
     return invalid("this node's keys and values are decimal numbers, not " + harness::shown(text));
 }
@@ -72,9 +72,10 @@ Result<void> check_settings(
         ranges.push_back({std::string(program::members_setting), 1, nodes});
     for (const Setting& one : options.settings) {
         const auto range = std::ranges::find(ranges, one.name, &SettingRange::name);
-        if (range == ranges.end())
+        if (range == ranges.end()) {
             return invalid(
                 format_text("{} has no setting {}", protocol.name, harness::shown(one.name)));
+        }
         if (one.value < range->low || one.value > range->high) {
             return invalid(format_text(
                 R"(setting "{}" is outside {}..{})", one.name, range->low, range->high));
@@ -98,7 +99,7 @@ class Service final : private detail::NodeServer, private detail::NodeReports {
 
     // Any thread may call these.
     Result<void> launch(const std::vector<Setting>& settings);
-    void submit(std::string_view model, std::string input, Done done);
+    void submit(std::string_view model, std::string input, const Done& done);
     Result<AdminAnswer> administer(const AdminOperation& operation);
     Result<bool> wait(std::chrono::milliseconds time) const;
     void request_stop();
@@ -284,7 +285,7 @@ Result<void> Service::admit() {
         format_text("node {} has {} requests in flight", id_, cluster_.queue_capacity)};
 }
 
-void Service::submit(std::string_view model, std::string input, Done done) {
+void Service::submit(std::string_view model, std::string input, const Done& done) {
     if (Result<void> admitted = admit(); !admitted) return done(std::move(admitted).error());
     if (post([this, model, bytes = std::move(input), done] { begin(model, bytes, done); })) return;
     --admitted_;
@@ -454,8 +455,8 @@ Server::Server(Server&& other) noexcept = default;
 Server& Server::operator=(Server&& other) noexcept = default;
 Server::~Server() = default;
 
-void Server::submit_bytes(std::string_view model, std::string input, serving::Done done) {
-    service_->submit(model, std::move(input), std::move(done));
+void Server::submit_bytes(std::string_view model, std::string input, const serving::Done& done) {
+    service_->submit(model, std::move(input), done);
 }
 
 Result<std::string> Server::call_bytes(std::string_view model, std::string input) {

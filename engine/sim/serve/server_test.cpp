@@ -196,6 +196,7 @@ TEST_F(ServedNode, ThreadsSendAnyBytesAndAnotherNodeAnswers) {
     configure(2);
     found(store());
     std::vector<std::jthread> threads;
+    threads.reserve(4);
     for (std::size_t thread = 0; thread < 4; ++thread) {
         threads.emplace_back([&server = servers.at(2), thread] {
             const std::string key = std::string("/\0\xff", 3) + std::to_string(thread);

@@ -81,9 +81,10 @@ added_text(const Case& run, std::size_t own, bool needed, const NeededFaultsOpti
         if (std::ranges::count(ids, run.fault_ids[i]) == 0) continue;
         if (shrunk && !may_remain_in(shrunk->run, kind)) continue;
         kinds.insert(to_string(kind));
+        const bool needs_crash = is_crash_kind(kind) || kind == FaultKind::disk; // a torn write
         flags.insert(format_text(
             "--weights {}{}{}=0", options.weights, options.weights.empty() ? "" : ",",
-            is_crash_kind(kind) ? "crash=0,restart" : to_string(kind)));
+            needs_crash ? "crash=0,restart" : to_string(kind)));
     }
     std::string text = "\nadded:    the failure needs none of the faults that the sweep added\n";
     if (!kinds.empty()) {

@@ -49,7 +49,7 @@ void add_mixed_faults(
 void omit_late_restarts(Case& run, std::size_t own);
 
 /// A power cut can keep a part of one write. In some seeds, those of all nodes do so.
-void add_torn_writes(Scenario& scenario, const FaultWeights& weights);
+void add_torn_writes(Case& run, const FaultWeights& weights);
 
 /// How many of the seed's faults follow the events of its run.
 std::uint32_t

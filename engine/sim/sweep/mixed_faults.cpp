@@ -158,7 +158,8 @@ void add_mixed_faults(
     }
 }
 
-void add_torn_writes(Scenario& scenario, const FaultWeights& weights) {
+void add_torn_writes(Case& run, const FaultWeights& weights) {
+    const Scenario& scenario = run.scenario;
     const bool only_kills = setting_of(scenario, std::string(program::kill_setting), 0) == 100;
     // The fault also rules out kills, so most seeds go without it.
     if (only_kills || !weights.allows(FaultKind::crash) || last_of_faults(scenario) <= 1 ||
@@ -171,20 +172,20 @@ void add_torn_writes(Scenario& scenario, const FaultWeights& weights) {
         .params = DiskParams{.fault = DiskFault::torn}};
     for (std::uint32_t id = 1; id <= scenario.nodes; ++id)
         torn.a.emplace_back(id);
-    scenario.faults.push_back(std::move(torn));
+    add_fault(run, std::move(torn));
 }
 
 void omit_late_restarts(Case& run, std::size_t own) {
     Draws draws(run.scenario.seed, omission_purpose, 0);
+    const std::span scripted = std::span(run.scenario.faults).first(own);
     // After a disk fault, a node may be meant to wait for its restart.
-    if (std::ranges::count(run.scenario.faults, FaultKind::disk, &Fault::kind) > 0 ||
-        !draws.chance(1, 3))
+    if (std::ranges::contains(scripted, FaultKind::disk, &Fault::kind) || !draws.chance(1, 3))
         return;
     const Step from(draws.between(1, std::max<std::uint64_t>(run.scenario.steps, 1)));
     const auto is_late = [from](const Fault& one) {
         return is_crash_or_restart(one) && one.start >= from;
     };
-    if (std::ranges::none_of(std::span(run.scenario.faults).first(own), is_late)) return;
+    if (std::ranges::none_of(scripted, is_late)) return;
     std::size_t index = 0;
     keep_faults(run, [&](const Fault& one) { return index++ >= own || !is_late(one); });
     run.faults_due = 0; // the other seeds show that the scenario's faults fire

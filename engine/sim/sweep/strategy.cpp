@@ -379,9 +379,9 @@ Case plan_by_step(
     }
     const bool mixed = adds_mixed_faults(options, seed);
     if (mixed) keep_nodes_down(run, scenario, protocol, options.weights);
+    if (mixed && has_fixed_bounds(protocol)) add_torn_writes(run, options.weights);
     if (mixed || (options.kind == StrategyKind::swarm && has_fixed_bounds(protocol)))
         omit_late_restarts(run, own);
-    if (mixed && has_fixed_bounds(protocol)) add_torn_writes(run.scenario, options.weights);
     aim_faults(protocol, run);
     if (!mixed) return run;
     // An added fault that found no leader would only clutter the case.

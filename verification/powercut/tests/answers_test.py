@@ -71,8 +71,8 @@ class Answers(Case):
         self.assertEqual(running.returncode, 130)
 
     def test_an_interrupt_while_shrinking_says_that_a_state_has_failed(self) -> None:
-        # The checker rejects a state once, and waits when it gets such a state again.
-        stalls = f"cd {self.work}; [ ! -e failed ] || {{ : >stalled; sleep 600; }}; : >failed"
+        # The checker rejects the control and a crash state, and waits when that state is repeated.
+        stalls = f"cd {self.work}; echo >>n; [ $(wc -l <n) != 3 ] || {{ : >stalled; sleep 600; }}"
         checker = f"! read done || grep -q new f || {{ {stalls}; exit 1; }}"
         with subprocess.Popen(
                 [PROMTACT, "powercut", "--setup", ":>f", "--timeout", "10m", "--share", ".",

@@ -150,8 +150,9 @@ class ValueReader {
             return read_elements(value);
         } else {
             std::optional<T> whole = take<T>();
-            if (whole) value = *std::move(whole);
-            return whole.has_value();
+            if (!whole) return false;
+            value = *std::move(whole);
+            return true;
         }
     }
 

@@ -99,7 +99,8 @@ class Server {
   private:
     explicit Server(std::unique_ptr<serving::Service> service);
     void submit_bytes(
-        std::string_view model, std::string input, std::function<void(Result<std::string>)> done);
+        std::string_view model, std::string input,
+        const std::function<void(Result<std::string>)>& done);
     Result<std::string> call_bytes(std::string_view model, std::string input);
 
     std::unique_ptr<serving::Service> service_;
