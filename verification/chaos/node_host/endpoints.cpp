@@ -117,6 +117,7 @@ Result<void> Endpoints::become_program(const std::filesystem::path& data) {
     PROMTACT_TRY(write_all(in.write.get(), bytes_of(launch), "the program's input"));
     if (::dup2(in.read.get(), STDIN_FILENO) < 0) return Error::from_errno(errno, "dup2");
     std::vector<char*> words;
+    words.reserve(command_.size() + 1);
     for (std::string& word : command_)
         words.push_back(word.data());
     words.push_back(nullptr);

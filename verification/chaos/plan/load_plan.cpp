@@ -42,9 +42,10 @@ std::map<std::string, LoadRange> usual_ranges(const JsonValue& given, const Plan
         ranges["burst"] = {1, std::min(burst, burst_max)};
     // A check may compare what the nodes store with the history, or with the scenario's keys.
     if (!cluster.checks.empty()) return ranges;
-    if (given.find("valueBytes") == nullptr)
+    if (given.find("valueBytes") == nullptr) {
         ranges["valueBytes"] = {
             0, cluster.outage_max ? one_flight_bytes : workload::value_bytes_max};
+    }
     if (!plan.workload && load.keys < keys &&
         cluster.fresh_keys.value_or(cluster.client_command.empty()))
         ranges["keys"] = {load.keys, keys};

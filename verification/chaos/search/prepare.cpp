@@ -14,6 +14,7 @@
 #include <promtact/base/text/format.hpp>
 #include <promtact/search/saved_scenario.hpp>
 
+#include "checklist_internal.hpp"
 #include "guide_internal.hpp"
 #include "searcher_internal.hpp"
 

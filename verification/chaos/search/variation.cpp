@@ -94,9 +94,10 @@ void Variations::limit_values(const Variation& most) {
 }
 
 void Variations::note_run(const Variation& variation, const Report& report) {
-    for (const auto& [name, all] : plan_.cluster.alternatives)
+    for (const auto& [name, all] : plan_.cluster.alternatives) {
         tested_.emplace(
             name, variation.settings.contains(name) ? variation.settings.at(name) : all[0]);
+    }
     if (report.padded_bytes == 0) return;
     const bool drawn = variation.load.contains(value_field);
     largest_value_ =
