@@ -49,7 +49,8 @@ class StringCalls final : public WorkloadRun {
     Invocation generate(Draw& /*draw*/) override { return {}; }
     [[nodiscard]] std::optional<std::string>
     describe(const std::any& /*input*/, const std::any& output) const override {
-        return output.type() == typeid(StringMap::Output) ? std::optional("output") : std::nullopt;
+        if (std::any_cast<StringMap::Output>(&output) == nullptr) return std::nullopt;
+        return "output";
     }
     HistoryReport
     check(std::span<const Call> /*calls*/, const std::function<bool()>& /*give_up*/) override {

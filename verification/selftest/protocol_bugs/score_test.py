@@ -31,7 +31,8 @@ class Score(unittest.TestCase):
                          f"x{marker}\n\nnew\n\n{marker}y")
 
     def test_the_list_names_the_bugs_of_the_protocols(self):
-        names = re.findall(r'"([a-z_0-9]+)"', Path(__file__).with_name("bugs.hpp").read_text())
+        header = Path(__file__).with_name("bugs.hpp").read_text()
+        names = re.findall(r'"(\w+)"', header[header.index("bug_names"):])
         self.assertEqual(names[:len(BUGS)], [bug.name for bug in BUGS])
 
 
