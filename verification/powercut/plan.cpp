@@ -175,10 +175,7 @@ Result<void> read_steps(Command& command, const JsonValue& value, JsonProblems& 
         command = words != nullptr ? string_items(*words, problems) : Command{};
         if (command.empty() || command[0].empty())
             return invalid(R"(needs a "command" that starts with a program)");
-        Command quoted(command.size());
-        std::ranges::transform(
-            command, quoted.begin(), [](const std::string& word) { return shell_word(word); });
-        lines.push_back(strings::joined(quoted, " "));
+        lines.push_back(strings::joined(command, " ", shell_word));
     }
     if (lines.size() > 1) command = {"sh", "-c", strings::joined(lines, " && ")};
     return {};

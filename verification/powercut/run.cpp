@@ -129,7 +129,10 @@ Result<void> write_baseline(const Plan& plan, Report& report) {
     return add_entries(plan.accept, report.new_entries, true);
 }
 
-Result<Report> run_resolved(const Plan& plan, RunOptions options) {
+} // namespace
+
+Result<Report> run(const Plan& given, RunOptions options) {
+    PROMTACT_TRY_ASSIGN(const Plan plan, with_image(given));
     PROMTACT_TRY(prepare_host(plan));
     for (const std::string& path : plan.share) {
         if (path.empty() || file_kind(plan.directory / path) == FileKind::absent) {
@@ -155,13 +158,6 @@ Result<Report> run_resolved(const Plan& plan, RunOptions options) {
     save_report(report);
     if (plan.write_accept) PROMTACT_TRY(write_baseline(plan, report));
     return report;
-}
-
-} // namespace
-
-Result<Report> run(const Plan& plan, const RunOptions& options) {
-    PROMTACT_TRY_ASSIGN(const Plan resolved, with_image(plan));
-    return run_resolved(resolved, options);
 }
 
 } // namespace promtact::powercut

@@ -382,11 +382,8 @@ class Search {
     }
 
     void order_causes() {
-        if (subject_.files) {
-            const std::vector<Finding> more =
-                find_leftovers(subject_, *first_->scenario, accepted_);
-            report_.causes.insert(report_.causes.end(), more.begin(), more.end());
-        }
+        if (subject_.files)
+            report_.causes.append_range(find_leftovers(subject_, *first_->scenario, accepted_));
         std::ranges::stable_sort(report_.causes, {}, [this](const Finding& cause) {
             const Impact impact = explainer_->impact_of(cause);
             return std::tuple(

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
+//
+// What differs between file systems: how to make, recover and mount them.
 #include <array>
 #include <sstream>
 #include <vector>
@@ -13,7 +15,7 @@
 #include <promtact/base/os/process.hpp>
 #include <promtact/base/text.hpp>
 
-#include "file_system_internal.hpp"
+#include "volume_internal.hpp"
 
 namespace promtact::block {
 namespace {

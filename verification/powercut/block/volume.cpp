@@ -11,7 +11,6 @@
 
 #include <promtact/base/os/kill_point.hpp>
 
-#include "file_system_internal.hpp"
 #include "volume_internal.hpp"
 
 namespace promtact::block {

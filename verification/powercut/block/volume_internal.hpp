@@ -29,4 +29,14 @@ struct Volume::State {
     std::string repair_log{};    // of e2fsck, since the last complete_half_done()
 };
 
+Result<void> format_device(FileSystem kind, const std::string& device);
+/// Returns what the tool printed. Errors: corrupt
+Result<std::string> repair_device(FileSystem kind, const std::string& device);
+/// Errors: corrupt; denied
+Result<void>
+mount_device(FileSystem kind, const std::string& device, const std::filesystem::path& where);
+/// See Volume::commit_journal().
+Result<void>
+commit_metadata(FileSystem kind, const std::string& device, const std::filesystem::path& where);
+
 } // namespace promtact::block

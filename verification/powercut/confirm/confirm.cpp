@@ -54,8 +54,7 @@ Result<void> write_back_kept(
     if (before > op.offset)
         PROMTACT_TRY(replayer.write_back(op.inode, op.offset, before - op.offset));
     if (loss->to >= end) return {};
-    const std::uint64_t after = (loss->to + crash_model::page_bytes - 1) / crash_model::page_bytes *
-                                crash_model::page_bytes;
+    const std::uint64_t after = crash_model::whole_pages(loss->to);
     return after < end ? replayer.write_back(op.inode, after, end - after) : Result<void>();
 }
 

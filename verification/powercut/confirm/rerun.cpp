@@ -77,12 +77,12 @@ class Rerun {
         };
         PROMTACT_TRY_ASSIGN(
             auto error, crash_model::RealError::create(model_, volume.data(), fault));
-        rig_.before_exec = [&] { return error.watch(); };
+        rig_.before_exec = [&] { return error->watch(); };
         const Result<void> ended =
-            start(first_run_, model_.first_error(), std::min(stop_, restart_), &error);
+            start(first_run_, model_.first_error(), std::min(stop_, restart_), error.get());
         rig_.before_exec = {};
         if (!ended) return ended.error();
-        return error.finish();
+        return error->finish();
     }
 
     // A writer gets the lines that the recording has between the points, counted from the error.

@@ -11,7 +11,6 @@
 #include "findings_internal.hpp"
 #include "report/saved_case_internal.hpp"
 #include "source_internal.hpp"
-#include "stray_line_internal.hpp"
 
 namespace promtact::powercut {
 namespace {

@@ -81,4 +81,10 @@ class Explainer {
     std::int64_t patience_ = 1;    // doubles each time that happens after a real hang
 };
 
+/// For a line that the checker rejects whatever was written. Errors: invalid_argument, quoting it,
+/// if it does not look like the lines that the checker does verify; those of running the checker.
+Result<void> refuse_stray_line(
+    Executor& executor, const Subject& subject, const Scenario& scenario,
+    const crash_model::Cause& cause);
+
 } // namespace promtact::powercut

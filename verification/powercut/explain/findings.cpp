@@ -4,6 +4,7 @@
 #include <array>
 #include <cctype>
 #include <map>
+#include <ranges>
 #include <set>
 #include <utility>
 
@@ -278,11 +279,7 @@ std::vector<std::string> unsynced_at_acknowledgements(
                 kind.count > 1 ? format_text(", nor were {} like it", kind.count - 1) : "",
                 crash_model::sync_text(model, kind.first)));
     }
-    std::vector<std::string> ordered;
-    ordered.reserve(sentences.size());
-    for (auto& [weight, sentence] : sentences)
-        ordered.push_back(std::move(sentence));
-    return ordered;
+    return std::ranges::to<std::vector>(std::views::values(sentences));
 }
 
 } // namespace promtact::powercut

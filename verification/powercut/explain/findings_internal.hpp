@@ -38,6 +38,12 @@ std::vector<std::string> unsynced_at_acknowledgements(
     const crash_model::Model& model, const std::set<crash_model::Inode>& read,
     bool only_attributes);
 
+/// What the JSON and the text call an enumerator.
+struct ReportName {
+    std::string_view key;
+    std::string_view phrase;
+};
+
 /// "ext4, xfs; not seen on btrfs in 5 tries", or that it is a risk of the model alone.
 std::string confirmation_text(const Finding& finding);
 std::string harm_text(const Finding& finding);

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
+//
+// Which line of a Node.js script asked for an operation. Node makes most calls on threads that have
+// no JavaScript stack, so a preloaded module logs them, in an extra run that decides nothing.
 #include <algorithm>
 #include <chrono>
 #include <cstdlib>
@@ -13,7 +16,7 @@
 #include <promtact/base/text/format.hpp>
 
 #include "machine/commands_internal.hpp"
-#include "node_calls_internal.hpp"
+#include "source_internal.hpp"
 
 namespace promtact::powercut {
 namespace {

@@ -7,7 +7,6 @@
 #include <promtact/base/text/format.hpp>
 #include <promtact/crash_model/candidates.hpp>
 
-#include "node_calls_internal.hpp"
 #include "source_internal.hpp"
 #include "trial/long_run_internal.hpp"
 

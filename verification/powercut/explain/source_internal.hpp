@@ -34,4 +34,14 @@ std::vector<std::string> source_text(const Finding& finding);
 /// The members `source`, `stack` and `stack_note` of a cause.
 void write_source(JsonWriter& json, const Finding& finding);
 
+/// Whether the frame is in Node.js itself.
+bool is_in_node(const SourceFrame& frame);
+/// Puts the module and an empty log into the work directory, which the caller reaches as `files`.
+/// Returns the environment variable that loads it.
+Result<std::string> log_node_calls(const std::filesystem::path& files, const std::string& work);
+/// The script's frames of the call that was in flight on the operation's file, without a binary.
+/// Empty if calls from several places were.
+std::vector<SourceFrame> node_frames(
+    const std::filesystem::path& files, const crash_model::Model& model, crash_model::Index op);
+
 } // namespace promtact::powercut

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
+//
+// Tells a log line on the writer's standard output from an acknowledgement that the program broke.
 #include <algorithm>
 #include <cctype>
 #include <map>
@@ -8,7 +10,7 @@
 
 #include <promtact/base/text/format.hpp>
 
-#include "stray_line_internal.hpp"
+#include "explainer_internal.hpp"
 
 namespace promtact::powercut {
 namespace {

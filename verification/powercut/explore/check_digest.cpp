@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
+//
+// Many crashes and errors leave the same files. A slow checker needs to see them only once.
 #include <algorithm>
 #include <map>
 
-#include "check_digest_internal.hpp"
+#include "explorer_internal.hpp"
 
 namespace promtact::powercut {
 namespace {

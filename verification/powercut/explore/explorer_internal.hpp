@@ -9,10 +9,10 @@
 #include <mutex>
 #include <span>
 
+#include <promtact/base/trace_hash.hpp>
 #include <promtact/crash_model/rare_work.hpp>
 
 #include "budget_internal.hpp"
-#include "check_digest_internal.hpp"
 #include "repairs_internal.hpp"
 #include "tasks_internal.hpp"
 #include "trial/outside_control_internal.hpp"
@@ -88,5 +88,11 @@ class Explorer {
         failing_states_{}; // by turn, so that the workers' speed does not matter
     std::optional<Error> error_{};
 };
+
+/// Of all that the failing state's check depends on. Times that the kernel chose count only by
+/// their order. Empty if the check may depend on more, or would cost little more than its digest.
+std::optional<Digest128> check_digest(
+    const Subject& subject, const FailingState& failing, std::string_view lines,
+    std::chrono::microseconds check_cpu);
 
 } // namespace promtact::powercut

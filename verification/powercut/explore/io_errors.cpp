@@ -2,6 +2,7 @@
 // Copyright the Promtact authors
 #include <algorithm>
 #include <map>
+#include <ranges>
 #include <utility>
 
 #include <promtact/crash_model/blocks.hpp>
@@ -81,11 +82,7 @@ class ErrorKinds {
             }
             by_rank.emplace(2 * rank, std::move(errors));
         }
-        std::vector<SimilarErrors> order;
-        order.reserve(by_rank.size());
-        for (auto& [rank, errors] : by_rank)
-            order.push_back(std::move(errors));
-        return order;
+        return std::ranges::to<std::vector>(std::views::values(by_rank) | std::views::as_rvalue);
     }
 
   private:

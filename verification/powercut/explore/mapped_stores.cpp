@@ -6,6 +6,7 @@
 // that rejects a part shows nothing, because the program may never store in that order.
 #include <algorithm>
 #include <map>
+#include <ranges>
 #include <set>
 
 #include <promtact/crash_model/blocks.hpp>
@@ -100,10 +101,7 @@ std::vector<Group> stores_of(const Scenario& scenario) {
         if (needs_blocks)
             add_stores({&scenario, from, index}, {phase, Work::window, Hazard::full_disk}, by_key);
     }
-    std::vector<Group> groups;
-    groups.reserve(by_key.size());
-    for (auto& [key, group] : by_key)
-        groups.push_back(std::move(group));
+    auto groups = std::ranges::to<std::vector>(std::views::values(by_key) | std::views::as_rvalue);
     std::ranges::stable_sort(groups, {}, &Group::op);
     return groups;
 }

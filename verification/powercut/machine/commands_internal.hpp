@@ -15,8 +15,8 @@
 #include <promtact/powercut/plan.hpp>
 #include <promtact/sandbox/machine.hpp>
 #include <promtact/sandbox/root.hpp>
+#include <promtact/sandbox/volumes.hpp>
 
-#include "image_internal.hpp"
 #include "outside_internal.hpp"
 
 namespace promtact::powercut {
@@ -113,5 +113,15 @@ std::uint64_t count_lines(std::string_view text);
 }
 constexpr const char* checker_could_not_run =
     ", which means a command that is missing or not executable; correct the checker";
+
+/// Resolves the volumes, and adds the image's. Without a writer or a command, the entry point is
+/// the writer if there is a checker, and else the command. Errors: those of sandbox::Root::open()
+/// and sandbox::Volumes::add()
+Result<Plan> with_image(Plan plan);
+/// Unset for root. Errors: not_found
+Result<std::optional<sandbox::Account>>
+account_of(const Plan& plan, const std::optional<sandbox::Root>& root);
+/// Fills a new disk's empty directory, and syncs nothing. Requires: the plan has volumes
+Result<void> seed_disk(const Plan& plan, const std::filesystem::path& directory);
 
 } // namespace promtact::powercut

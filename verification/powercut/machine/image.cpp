@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
+//
+// What a plan takes from its image, and its volumes. A disk with volumes has the two directories
+// "data", which is {data}, and "volumes".
 #include <cerrno>
 
 #include <sys/stat.h>
@@ -7,7 +10,7 @@
 
 #include <promtact/sandbox/rootless.hpp>
 
-#include "image_internal.hpp"
+#include "commands_internal.hpp"
 
 namespace promtact::powercut {
 namespace {

@@ -17,11 +17,7 @@
 namespace promtact::powercut {
 namespace {
 
-struct PhaseName {
-    std::string_view key;
-    std::string_view phrase;
-};
-constexpr std::array<PhaseName, 6> phase_names{{
+constexpr std::array<ReportName, 6> phase_names{{
     {"run", "under load"},
     {"first_start", "in the first start"},
     {"recovery", "during recovery"},
@@ -29,13 +25,13 @@ constexpr std::array<PhaseName, 6> phase_names{{
     {"after_failed_sync", "after a failed sync"},
     {"after_io_error", "after an I/O error"},
 }};
-constexpr std::array<PhaseName, 4> harm_names{{
+constexpr std::array<ReportName, 4> harm_names{{
     {"destroyed", "earlier data is destroyed, or a file or the store is unusable"},
     {"lost", "an acknowledged change is lost"},
     {"leftover", "only a leftover; nothing is lost"},
     {"unusable", "the store is unusable before it ever held data"},
 }};
-constexpr std::array<PhaseName, 3> status_names{
+constexpr std::array<ReportName, 3> status_names{
     {{"not_tested", "not tested"}, {"survived", "survived"}, {"failed", "failed"}}};
 
 std::string row_text(const HazardRow& row) {
@@ -202,8 +198,8 @@ std::string crash_text(const Finding& finding) {
     if (finding.run == 0 && finding.phase == Phase::run)
         return finding.acknowledged == 0 ? "while the command ran" : "after the command had ended";
     return format_text(
-        "{}, with {} {} acknowledged{}", phrase_of(finding.phase), finding.acknowledged,
-        finding.acknowledged == 1 ? "line" : "lines",
+        "{}, with {} acknowledged{}", phrase_of(finding.phase),
+        strings::counted(finding.acknowledged, "line"),
         finding.after_restart ? "; then the writer was restarted" : "");
 }
 

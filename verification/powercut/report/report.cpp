@@ -4,10 +4,10 @@
 #include <array>
 #include <span>
 
+#include <promtact/base/counted.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/base/text/format.hpp>
 #include <promtact/base/text/json_writer.hpp>
-#include <promtact/base/text/shell_word.hpp>
 #include <promtact/powercut/runner.hpp>
 
 #include "explain/findings_internal.hpp"
@@ -21,11 +21,7 @@ constexpr std::uint64_t screen_lines = 35;
 constexpr std::size_t shown_changes_max = 8;
 constexpr std::size_t saved_changes_max = 500;
 
-struct MomentName {
-    std::string_view key;
-    std::string_view phrase;
-};
-constexpr std::array<MomentName, 5> moment_names{{
+constexpr std::array<ReportName, 5> moment_names{{
     {"load", "under load"},
     {"flush", "inside a flush"},
     {"write_back", "during write-back"},
@@ -33,23 +29,19 @@ constexpr std::array<MomentName, 5> moment_names{{
     {"idle", "while idle"},
 }};
 
-constexpr std::array<MomentName, 4> situation_names{{
+constexpr std::array<ReportName, 4> situation_names{{
     {"ordinary", ""},
     {"journal_commit", "after a journal commit"},
     {"first_start", "in the first start"},
     {"after_sigkill", "after SIGKILL and a restart"},
 }};
 
-const MomentName& name_of(Situation situation) {
+const ReportName& name_of(Situation situation) {
     return situation_names[static_cast<std::size_t>(situation)];
 }
 
-const MomentName& name_of(Moment moment) {
+const ReportName& name_of(Moment moment) {
     return moment_names[static_cast<std::size_t>(moment)];
-}
-
-std::string recheck_command(const Failure& failure) {
-    return "promtact powercut --recheck " + shell_word(failure.directory.string());
 }
 
 std::string coverage(const Report& report) {
@@ -88,7 +80,7 @@ std::string describe_cut(const Failure& cut) {
     return format_text(
         "cut {} on {}, {}{}{}: {} had been acknowledged on this disk\n", cut.cut,
         to_string(cut.file_system), name_of(cut.moment).phrase, situation.empty() ? "" : ", ",
-        situation, cut.acknowledged == 1 ? "1 line" : format_text("{} lines", cut.acknowledged));
+        situation, strings::counted(cut.acknowledged, "line"));
 }
 
 std::string list_changes(const Failure& cut) {
@@ -158,7 +150,7 @@ std::string describe_failure(const Report& report) {
                        describe_output(failure);
     if (failure.directory.empty()) return text;
     return text + "disk image, acknowledged lines and logs: " + failure.directory.string() +
-           "\ncheck it again: " + recheck_command(failure) + "\n";
+           "\ncheck it again: " + replay_command(failure.directory) + "\n";
 }
 
 void write_cut(JsonWriter& json, const Failure& cut) {
@@ -195,7 +187,7 @@ void write_failure(JsonWriter& json, const Report& report) {
     json.field_bool("output_shortened", failure.output_shortened);
     if (!failure.directory.empty()) {
         json.field("directory", failure.directory.string());
-        json.field("recheck", recheck_command(failure));
+        json.field("recheck", replay_command(failure.directory));
     }
     json.end();
 }

@@ -30,11 +30,10 @@ std::string hazards_line(const Report& report) {
         groups[group].push_back(
             std::string(to_string(hazard)) + (explains ? " (" + row.reason + ")" : ""));
     }
-    std::vector<std::string> parts;
-    parts.reserve(groups.size());
-    for (const auto& [group, hazards] : groups)
-        parts.push_back(names.at(group) + strings::joined(hazards));
-    return labelled("hazards", {strings::joined(parts, "; ")});
+    const auto text_of_group = [&](const auto& group) {
+        return names.at(group.first) + strings::joined(group.second);
+    };
+    return labelled("hazards", {strings::joined(groups, "; ", text_of_group)});
 }
 
 std::string checked_line(const Report& report) {

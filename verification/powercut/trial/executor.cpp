@@ -3,9 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include <promtact/base/text/format.hpp>
-#include <promtact/sandbox/sandbox.hpp>
-
 #include "machine/commands_internal.hpp"
 #include "trial_internal.hpp"
 
@@ -75,10 +72,7 @@ Result<Outcome> Executor::execute(
         outcome.code,
         backend_->execute({{role, run, lines}, environment, notes_reads, over, repeatable_}));
     if (options_.interrupted()) return Error{Errc::cancelled, 0, "interrupted"};
-    if (outcome.code.value_or(0) != 0) {
-        outcome.symptom =
-            format_text("the {} {}", name_of(role), sandbox::describe_exit(*outcome.code));
-    }
+    if (outcome.code.value_or(0) != 0) outcome.symptom = symptom_of(role, outcome.code, timeout);
     return outcome;
 }
 

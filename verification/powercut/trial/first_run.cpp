@@ -16,7 +16,6 @@
 #include "first_run_internal.hpp"
 #include "machine/commands_internal.hpp"
 #include "machine/untested_files_internal.hpp"
-#include "relative_paths_internal.hpp"
 
 namespace promtact::powercut {
 

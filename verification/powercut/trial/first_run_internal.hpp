@@ -40,4 +40,14 @@ std::chrono::microseconds cpu_of_children();
 /// recording_grace() at the current load.
 std::chrono::seconds current_grace();
 
+/// Only code may stay on the host. Data there would not be tested, and could be overwritten.
+struct PathAdvice {
+    /// The words that name a program or a script, each with a version that has the absolute path.
+    std::vector<std::pair<std::string, std::string>> corrections{};
+    std::string copy{}; // a shell command that brings the first other file to the test directory
+};
+
+/// `disk` is what the command found.
+PathAdvice advise_on_paths(const Plan& plan, Role role, const crash_model::Tree& disk);
+
 } // namespace promtact::powercut

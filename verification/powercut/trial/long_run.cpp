@@ -80,12 +80,13 @@ std::optional<LongRun> without_long_run(Report& report, const std::string& why) 
     return std::nullopt;
 }
 
-} // namespace
-
+// The longest that a long run takes on an idle host.
 std::chrono::nanoseconds long_run_time(const Plan& plan) {
     const std::chrono::nanoseconds most = std::chrono::seconds(30);
     return plan.time ? std::min(most, *plan.time / 2) : most;
 }
+
+} // namespace
 
 bool needs_long_run(const Plan& plan, const FirstRun& first) {
     // A store that has overwritten or removed this much has shown how it reuses its space.

@@ -25,8 +25,6 @@ struct LongRun {
 
 /// Whether the writer may have work that the first recording was too short for.
 bool needs_long_run(const Plan& plan, const FirstRun& first);
-/// The longest that it takes on an idle host.
-std::chrono::nanoseconds long_run_time(const Plan& plan);
 /// Empty if the commands cannot cope with that much data. The report then lists it as untested.
 Result<std::optional<LongRun>>
 record_long_run(Executor& executor, const Subject& subject, const FirstRun& first, Report& report);

@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
+//
+// Recognises a command that looks in the test directory for a file of the user's directory.
 #include <algorithm>
 #include <array>
 #include <set>
 
 #include <promtact/base/text/shell_word.hpp>
 
-#include "relative_paths_internal.hpp"
+#include "first_run_internal.hpp"
 
 namespace promtact::powercut {
 namespace {

@@ -94,13 +94,7 @@ namespace {
 
 // Every change passes through the kernel, so its caches stay right until drop_caches().
 constexpr double cached_s = 1e9;
-constexpr std::int64_t ns_per_s = 1'000'000'000;
 constexpr std::size_t name_bytes_max = 255;
-
-std::int64_t clamped_ns(timespec time) {
-    return std::clamp<std::int64_t>(time.tv_sec, 0, INT64_MAX / ns_per_s - 1) * ns_per_s +
-           time.tv_nsec;
-}
 
 // A mapping of a file with O_DIRECT goes through the page cache, whose requests have no owner.
 bool is_direct(const fuse_file_info& file) {
@@ -174,9 +168,7 @@ class Request {
     }
 
     void readlink(Inode inode) {
-        std::string target(tree_[inode].content.size(), '\0');
-        tree_[inode].content.read(0, target);
-        ::fuse_reply_readlink(request_, target.c_str());
+        ::fuse_reply_readlink(request_, tree_[inode].content.bytes().c_str());
     }
 
     void mknod(Inode directory, const char* name, mode_t mode, dev_t /*device*/) {

@@ -117,6 +117,12 @@ void Content::read(std::uint64_t offset, std::span<char> into) const {
     }
 }
 
+std::string Content::bytes() const {
+    std::string all(size_, '\0');
+    read(0, all);
+    return all;
+}
+
 bool Content::holds(const Extent& extent) const {
     return std::ranges::all_of(slice(extent.offset, extent.end()), [&](const Extent& part) {
         return same_bytes(part, extent.part(part.offset, part.end()));

@@ -197,8 +197,7 @@ class SyncFinder {
 
 std::pair<std::uint64_t, std::uint64_t> synced_pages(const Op& sync) {
     const std::uint64_t end = sync.offset + std::min(sync.length, file_bytes_max);
-    return {
-        sync.offset / page_bytes * page_bytes, (end + page_bytes - 1) / page_bytes * page_bytes};
+    return {sync.offset / page_bytes * page_bytes, whole_pages(end)};
 }
 
 Model::Model(Recording recording, std::uint64_t sector_bytes)
@@ -208,7 +207,9 @@ Model::Model(Recording recording, std::uint64_t sector_bytes)
     PROMTACT_ASSERT(recording_.ops.size() < never);
     find_hot_writes(recording_.ops, facts_);
     describe();
-    find_syncs();
+    SyncFinder finder(recording_.ops, facts_);
+    for (Index index = 0; index < size(); ++index)
+        finder.see(index);
     order_names();
     skip_deleted_files();
 }
@@ -257,12 +258,6 @@ void Model::describe() {
         if (known.size() < callers_max) known.insert(one.caller);
         if (known.contains(one.caller)) facts.caller = one.caller;
     }
-}
-
-void Model::find_syncs() {
-    SyncFinder finder(recording_.ops, facts_);
-    for (Index index = 0; index < size(); ++index)
-        finder.see(index);
 }
 
 // Operations on one name keep their order. So do renames of directories, or they could form a loop.

@@ -107,9 +107,7 @@ inline std::map<std::string, std::string> contents(const Tree& tree) {
     std::map<std::string, std::string> files;
     tree.walk([&](const std::string& path, Inode, std::string_view, Inode inode) {
         if (!path.starts_with("data/")) return;
-        std::string bytes(tree[inode].content.size(), '\0');
-        tree[inode].content.read(0, bytes);
-        files[path.substr(5)] = tree[inode].is_directory() ? "/" : bytes;
+        files[path.substr(5)] = tree[inode].is_directory() ? "/" : tree[inode].content.bytes();
     });
     return files;
 }

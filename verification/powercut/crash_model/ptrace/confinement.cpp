@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
+//
+// What the kernel enforces on a traced command. The tracer decides first, and can explain a
+// refusal. Landlock stands behind it, for a path that changes between the tracer's look and the
+// call.
 #include <algorithm>
 
 #include <fcntl.h>
@@ -14,7 +18,7 @@
 
 #include <promtact/base/os/list_directory.hpp>
 
-#include "confinement_internal.hpp"
+#include "handlers_internal.hpp"
 
 namespace promtact::crash_model::traced {
 

@@ -99,4 +99,9 @@ class ProcessGuard {
     std::set<std::pair<long, int>> objects_{}; // the call that creates one, and its id
 };
 
+/// Invalid before Linux 5.19, or if Landlock is off.
+UniqueFd landlock_rules(const Layout& layout);
+/// For the child, just before exec. Returns 0 or an errno, and is async-signal-safe.
+int confine(const UniqueFd& landlock, const trace::SeccompProgram& filter) noexcept;
+
 } // namespace promtact::crash_model::traced

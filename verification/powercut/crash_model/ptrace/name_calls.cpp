@@ -44,12 +44,6 @@ bool is_harmless(const Stop& stop, const Place& place, const struct stat& file) 
     return std::ranges::count(devices, file.st_rdev) > 0;
 }
 
-std::int64_t ns_of(timespec time) {
-    constexpr std::int64_t ns_per_s = 1'000'000'000;
-    return std::clamp<std::int64_t>(time.tv_sec, 0, INT64_MAX / ns_per_s - 1) * ns_per_s +
-           time.tv_nsec;
-}
-
 class NameCall {
   public:
     NameCall(Boot& boot, Stop& stop) : boot_(boot), stop_(stop) {}
@@ -467,8 +461,8 @@ class NameCall {
         boot_.recorder.record(
             {.call = Call::set_time,
              .inode = inode,
-             .offset = static_cast<std::uint64_t>(ns_of(now.st_atim)),
-             .time_ns = ns_of(now.st_mtim)},
+             .offset = static_cast<std::uint64_t>(clamped_ns(now.st_atim)),
+             .time_ns = clamped_ns(now.st_mtim)},
             stop_.thread);
     }
 

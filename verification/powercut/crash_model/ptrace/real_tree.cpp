@@ -29,12 +29,6 @@ UniqueFd open_directory(int parent, const std::string& name) {
     return UniqueFd(::openat(parent, name.c_str(), O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
 }
 
-std::string target_of(const Node& link) {
-    std::string target(link.content.size(), '\0');
-    link.content.read(0, target);
-    return target;
-}
-
 // A log has an extent for each record, so neighbours are written together.
 Result<void> write_content(int file, const Content& content, const std::string& path) {
     std::string chunk;
@@ -168,7 +162,7 @@ RealTree::create(int directory, const std::string& path, const Node& node, Inode
         if (!file) return Error::from_errno(errno, "create " + path);
         PROMTACT_TRY(write_content(file.get(), node.content, path));
     } else if (S_ISLNK(mode)) {
-        result = ::symlinkat(target_of(node).c_str(), directory, name);
+        result = ::symlinkat(node.content.bytes().c_str(), directory, name);
     } else {
         result =
             S_ISDIR(mode) ? ::mkdirat(directory, name, 0755) : ::mknodat(directory, name, mode, 0);
@@ -250,7 +244,7 @@ Result<void> RealTree::verify_file(
         return {};
     }
     if (real.st_nlink != name_counts_.at(inode)) return differs("links");
-    if (S_ISLNK(real.st_mode) && link_target(AT_FDCWD, path.c_str()) != target_of(node))
+    if (S_ISLNK(real.st_mode) && link_target(AT_FDCWD, path.c_str()) != node.content.bytes())
         return differs("target");
     if (!S_ISREG(real.st_mode)) return {};
     if (static_cast<std::uint64_t>(real.st_size) != node.content.size()) return differs("size");

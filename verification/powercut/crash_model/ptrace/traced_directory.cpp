@@ -10,7 +10,6 @@
 #include <promtact/crash_model/model.hpp>
 #include <promtact/trace/registers.hpp>
 
-#include "confinement_internal.hpp"
 #include "handlers_internal.hpp"
 #include "real_tree_internal.hpp"
 #include "recorder/watched_calls_internal.hpp"

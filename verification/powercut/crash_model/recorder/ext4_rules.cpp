@@ -3,21 +3,17 @@
 #include <algorithm>
 
 #include <promtact/base/bytes.hpp>
+#include <promtact/crash_model/model.hpp>
 
 #include "ext4_rules_internal.hpp"
 
 namespace promtact::crash_model {
 namespace {
 
-constexpr std::uint64_t block_bytes = 4096;
 constexpr std::string_view access_acl = "system.posix_acl_access";
 
 std::uint64_t block_start(std::uint64_t offset) {
-    return offset / block_bytes * block_bytes;
-}
-
-std::uint64_t block_end(std::uint64_t end) {
-    return block_start(end + block_bytes - 1);
+    return offset / page_bytes * page_bytes;
 }
 
 timespec timespec_of(std::int64_t ns) {
@@ -26,10 +22,16 @@ timespec timespec_of(std::int64_t ns) {
 
 } // namespace
 
+std::int64_t clamped_ns(timespec time) {
+    constexpr std::int64_t ns_per_s = 1'000'000'000;
+    return std::clamp<std::int64_t>(time.tv_sec, 0, INT64_MAX / ns_per_s - 1) * ns_per_s +
+           time.tv_nsec;
+}
+
 struct stat file_status(const Tree& tree, Inode inode) {
     const Node& node = tree[inode];
     const bool directory = node.is_directory();
-    const std::uint64_t size = directory ? block_bytes : node.content.size();
+    const std::uint64_t size = directory ? page_bytes : node.content.size();
     struct stat status {};
     status.st_ino = inode;
     status.st_mode = node.attributes.mode;
@@ -37,8 +39,8 @@ struct stat file_status(const Tree& tree, Inode inode) {
     status.st_gid = node.attributes.gid;
     status.st_nlink = directory && node.links > 0 ? 2 + node.subdirectories : node.links;
     status.st_size = static_cast<off_t>(size);
-    status.st_blksize = block_bytes;
-    status.st_blocks = static_cast<blkcnt_t>(block_end(size) / 512);
+    status.st_blksize = page_bytes;
+    status.st_blocks = static_cast<blkcnt_t>(whole_pages(size) / 512);
     status.st_mtim = timespec_of(node.time_ns);
     status.st_atim = timespec_of(node.access_ns != 0 ? node.access_ns : node.time_ns);
     status.st_ctim = timespec_of(node.change_ns != 0 ? node.change_ns : node.time_ns);
@@ -47,7 +49,7 @@ struct stat file_status(const Tree& tree, Inode inode) {
 
 std::uint64_t next_data(const Content& content, std::uint64_t offset) {
     for (const Extent& extent : content.extents()) {
-        if (extent.data != nullptr && block_end(extent.end()) > offset)
+        if (extent.data != nullptr && whole_pages(extent.end()) > offset)
             return std::max(offset, block_start(extent.offset));
     }
     return content.size();
@@ -56,7 +58,7 @@ std::uint64_t next_data(const Content& content, std::uint64_t offset) {
 std::uint64_t next_hole(const Content& content, std::uint64_t offset) {
     for (const Extent& extent : content.extents()) {
         if (block_start(extent.offset) > offset) break;
-        if (extent.data != nullptr) offset = std::max(offset, block_end(extent.end()));
+        if (extent.data != nullptr) offset = std::max(offset, whole_pages(extent.end()));
     }
     return std::min(offset, content.size());
 }

@@ -14,6 +14,8 @@
 
 namespace promtact::crash_model {
 
+/// A time as a Node has it.
+std::int64_t clamped_ns(timespec time);
 /// What stat() shows.
 struct stat file_status(const Tree& tree, Inode inode);
 /// The first offset from `offset` on that lies in a block with data, or else the size.

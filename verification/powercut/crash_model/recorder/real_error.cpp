@@ -48,12 +48,10 @@ bool is_fallocate(Call call) {
     return call == Call::allocate || call == Call::reserve;
 }
 
-} // namespace
-
-class RealError::Supervisor {
+class Supervisor final : public RealError {
   public:
     Supervisor(const Model& model, dev_t device, std::array<int, 2> ends, Fault fault)
-        : ours(ends[0]), theirs(ends[1]), error_(model.op(model.first_error())),
+        : ours_(ends[0]), theirs_(ends[1]), error_(model.op(model.first_error())),
           name_(name_key(model.path(model.facts(model.first_error()).path))), device_(device),
           fault_(std::move(fault)) {
         std::vector<int> calls(write_calls.begin(), write_calls.end());
@@ -66,28 +64,28 @@ class RealError::Supervisor {
             count_calls(model);
         }
         if (error_.attempt == Call::allocate) error_.length -= error_.offset;
-        filter = watch_numbers(calls);
+        filter_ = watch_numbers(calls);
         thread_ = std::thread(&Supervisor::serve, this);
     }
     Supervisor(const Supervisor&) = delete;
     Supervisor& operator=(const Supervisor&) = delete;
-    ~Supervisor() { static_cast<void>(finish()); }
+    ~Supervisor() override { static_cast<void>(finish()); }
 
-    Result<Answer> finish() {
+    Result<Answer> finish() override {
         stopping_ = true;
         if (thread_.joinable()) thread_.join();
         set_fault(false);
         if (failure_) return *failure_;
         const bool fewer = refusals_left_ > 0 && error_.attempt != Call::read;
-        return answer == Answer::same && fewer ? Answer::similar : answer.load();
+        return answer_ == Answer::same && fewer ? Answer::similar : answer_.load();
     }
 
-    UniqueFd ours; // the child sends the listener through this pair
-    UniqueFd theirs;
-    trace::SeccompProgram filter{};
-    std::atomic<std::uint64_t> rounds{0}; // of proceed()
-    std::atomic<Answer> answer{Answer::missed};
-    std::atomic<bool> reached{false};
+    [[nodiscard]] int watch() const noexcept override {
+        return send_listener(theirs_, install_listener(filter_));
+    }
+    void proceed() noexcept override { ++rounds_; }
+    [[nodiscard]] bool reached() const noexcept override { return reached_; }
+    [[nodiscard]] bool fired() const noexcept override { return answer_ >= Answer::similar; }
 
   private:
     using Reply = std::optional<std::int64_t>; // as respond() takes it
@@ -113,12 +111,12 @@ class RealError::Supervisor {
         ::pthread_sigmask(SIG_BLOCK, &all, nullptr);
         UniqueFd listener;
         while (!stopping_) {
-            pollfd event{listener ? listener.get() : ours.get(), POLLIN, 0};
+            pollfd event{listener ? listener.get() : ours_.get(), POLLIN, 0};
             if (::poll(&event, 1, 10) <= 0) continue;
             if ((event.revents & POLLHUP) != 0) return;
             seccomp_notif call{};
             if (!listener) {
-                listener = receive_listener(ours);
+                listener = receive_listener(ours_);
             } else if (
                 (event.revents & POLLIN) != 0 &&
                 ::ioctl(listener.get(), SECCOMP_IOCTL_NOTIF_RECV, &call) == 0) {
@@ -135,7 +133,7 @@ class RealError::Supervisor {
             printed_ = printed_ || !reads;
             return {};
         }
-        if (reached) await_output();
+        if (reached_) await_output();
         if (stopping_ || refusals_left_ == 0 || reads != (error_.attempt == Call::read)) return {};
         if (call.data.nr == SYS_fallocate) return allocate(call);
         std::optional<Transfer> transfer = transfer_of(call);
@@ -149,13 +147,13 @@ class RealError::Supervisor {
     // The second round from now has begun after the program printed.
     void await_output() {
         if (!std::exchange(printed_, false)) return;
-        for (const std::uint64_t seen = rounds + 2; rounds < seen && !stopping_;)
+        for (const std::uint64_t seen = rounds_ + 2; rounds_ < seen && !stopping_;)
             std::this_thread::sleep_for(std::chrono::microseconds(200));
     }
 
     // Whether the fault applies to the call: it is the recorded one, or follows that.
     bool is_due(const seccomp_notif& call, bool alike, std::uint64_t weight) {
-        if (reached) return true;
+        if (reached_) return true;
         std::error_code closed;
         const std::string path = std::filesystem::read_symlink(descriptor_path(call), closed);
         if (!alike || name_key(path) != name_) return false;
@@ -184,18 +182,18 @@ class RealError::Supervisor {
         std::optional<int> error) {
         PROMTACT_ASSERT(refusals_left_ > 0);
         if (error) --refusals_left_;
-        if (!reached) {
+        if (!reached_) {
             const bool same = offset == error_.offset && length == error_.length;
             if (error == int{error_.error}) {
-                answer = same ? Answer::same : Answer::similar;
+                answer_ = same ? Answer::same : Answer::similar;
             } else {
                 // A success proves nothing if a mapping has kept a page in memory, or if the full
                 // disk had blocks left.
                 const bool proves = error_.attempt != Call::read && blocks_of(file) <= blocks_;
-                if (same && !error && proves) answer = Answer::succeeded;
+                if (same && !error && proves) answer_ = Answer::succeeded;
                 refusals_left_ = 0;
             }
-            reached = true;
+            reached_ = true;
         }
         if (refusals_left_ == 0 || error_.attempt == Call::read) set_fault(false);
     }
@@ -217,7 +215,7 @@ class RealError::Supervisor {
 
     // The kernel may write a file back and evict it at any time.
     Reply read(const seccomp_notif& call, const Transfer& transfer, ino_t inode) {
-        if (reached ? inode != unreadable_ : !is_due(call, true, 1)) return {};
+        if (reached_ ? inode != unreadable_ : !is_due(call, true, 1)) return {};
         const UniqueFd file(
             ::open(descriptor_path(call).c_str(), O_RDONLY | O_NOATIME | O_CLOEXEC));
         if (!file) return {};
@@ -271,6 +269,12 @@ class RealError::Supervisor {
         return done > 0 ? static_cast<std::int64_t>(done) : -error;
     }
 
+    UniqueFd ours_; // the child sends the listener through this pair
+    UniqueFd theirs_;
+    trace::SeccompProgram filter_{};
+    std::atomic<std::uint64_t> rounds_{0}; // of proceed()
+    std::atomic<Answer> answer_{Answer::missed};
+    std::atomic<bool> reached_{false};
     Op error_;
     std::uint64_t name_;
     dev_t device_;
@@ -286,10 +290,7 @@ class RealError::Supervisor {
     std::thread thread_{};
 };
 
-RealError::RealError(std::unique_ptr<Supervisor> supervisor) noexcept
-    : supervisor_(std::move(supervisor)) {}
-RealError::RealError(RealError&& other) noexcept = default;
-RealError::~RealError() = default;
+} // namespace
 
 bool RealError::can_repeat(const Op& op) noexcept {
     if (op.attempt == Call::read) return op.length > 0;
@@ -297,7 +298,7 @@ bool RealError::can_repeat(const Op& op) noexcept {
     return op.error != EIO && (op.attempt == Call::write || is_fallocate(op.attempt));
 }
 
-Result<RealError>
+Result<std::unique_ptr<RealError>>
 RealError::create(const Model& model, const std::filesystem::path& data, Fault fault) {
     PROMTACT_ASSERT(model.first_error() != never);
     PROMTACT_ASSERT(can_repeat(model.op(model.first_error())));
@@ -307,27 +308,8 @@ RealError::create(const Model& model, const std::filesystem::path& data, Fault f
         ::socketpair(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0, ends.data()) != 0) {
         return Error::from_errno(errno, "prepare an I/O error below " + data.string());
     }
-    return RealError(std::make_unique<Supervisor>(model, status.st_dev, ends, std::move(fault)));
-}
-
-int RealError::watch() const noexcept {
-    return send_listener(supervisor_->theirs, install_listener(supervisor_->filter));
-}
-
-void RealError::proceed() noexcept {
-    ++supervisor_->rounds;
-}
-
-bool RealError::reached() const noexcept {
-    return supervisor_->reached;
-}
-
-bool RealError::fired() const noexcept {
-    return supervisor_->answer >= Answer::similar;
-}
-
-Result<RealError::Answer> RealError::finish() {
-    return supervisor_->finish();
+    return std::unique_ptr<RealError>(
+        std::make_unique<Supervisor>(model, status.st_dev, ends, std::move(fault)));
 }
 
 } // namespace promtact::crash_model

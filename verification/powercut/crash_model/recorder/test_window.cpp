@@ -76,8 +76,7 @@ void TestWindow::copy_program(int thread, const Tree& live) const {
     const Inode inode = resolve(live, path.substr(after_chroot));
     constexpr Bytes program_max{256U << 20};
     if (inode == 0 || live[inode].content.size() > program_max.value) return;
-    std::string bytes(live[inode].content.size(), '\0');
-    live[inode].content.read(0, bytes);
+    const std::string bytes = live[inode].content.bytes();
     const std::filesystem::path copy = copies_beside(mount_) / live[inode].name;
     std::filesystem::create_directory(copy.parent_path(), ignored);
     if (read_text_file(copy, program_max).value_or("") == bytes) return;

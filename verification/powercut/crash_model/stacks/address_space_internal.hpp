@@ -11,6 +11,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -76,5 +77,9 @@ class AddressSpace {
 Stack unwind(AddressSpace& space, std::uint64_t pc, std::uint64_t sp);
 /// If that stack passes through CPython, appends the script's frames, innermost first.
 void add_python_frames(AddressSpace& space, int thread, std::uint64_t sp, Stack& stack);
+
+/// How many lines after its function's first one is the instruction at byte `offset`, in Python
+/// 3.`minor`. The table may be any bytes.
+std::int64_t python_line_delta(std::uint64_t minor, std::string_view table, std::uint64_t offset);
 
 } // namespace promtact::crash_model

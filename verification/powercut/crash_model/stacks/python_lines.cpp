@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include "python_lines_internal.hpp"
+//
+// The three formats in which CPython maps bytecode to lines.
+#include "address_space_internal.hpp"
 
 namespace promtact::crash_model {
 namespace {

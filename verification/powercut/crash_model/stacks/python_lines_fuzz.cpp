@@ -6,7 +6,7 @@
 
 #include <promtact/base/assert.hpp>
 
-#include "python_lines_internal.hpp"
+#include "address_space_internal.hpp"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
     using promtact::crash_model::python_line_delta;

@@ -12,7 +12,6 @@
 #include <promtact/crash_model/tree.hpp>
 
 #include "address_space_internal.hpp"
-#include "python_lines_internal.hpp"
 #include "recorder/threads_internal.hpp"
 
 namespace promtact::crash_model {

@@ -9,10 +9,8 @@ namespace promtact::crash_model {
 
 std::vector<SourceLine> source_lines(const Stack& stack) {
     std::vector<SourceLine> all;
-    for (const StackFrame& frame : stack) {
-        const std::vector<SourceLine> lines = frame.binary->lines(frame.address);
-        all.insert(all.end(), lines.begin(), lines.end());
-    }
+    for (const StackFrame& frame : stack)
+        all.append_range(frame.binary->lines(frame.address));
     return all;
 }
 

@@ -139,7 +139,7 @@ struct RunOptions {
 /// Runs the controls and then the cuts, and stops at the first failure. Moves the calling
 /// thread into a private mount namespace. Errors: denied or unsupported, naming what the host
 /// lacks; invalid_argument; not_found for a missing program.
-Result<Report> run(const Plan& plan, const RunOptions& options);
+Result<Report> run(const Plan& given, RunOptions options);
 
 /// The plan saved in a failure's directory. Errors: those of load_plan()
 Result<Plan> load_case(const std::filesystem::path& directory);

@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <optional>
 #include <span>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -58,6 +59,7 @@ class Content {
     /// Extents that cover the whole range, gaps included.
     [[nodiscard]] std::vector<Extent> slice(std::uint64_t from, std::uint64_t to) const;
     void read(std::uint64_t offset, std::span<char> into) const;
+    [[nodiscard]] std::string bytes() const;
     /// Whether the file has these bytes in that place.
     [[nodiscard]] bool holds(const Extent& extent) const;
     /// Compares the bytes, however they were written.

@@ -105,7 +105,6 @@ class Model {
 
   private:
     void describe();
-    void find_syncs();
     void order_names();
     void skip_deleted_files();
 

@@ -32,28 +32,20 @@ class RealError {
     /// Whether the operation is a failed read call, or a full disk at a write or a fallocate.
     static bool can_repeat(const Op& op) noexcept;
     /// `data` is on the real file system. Requires: can_repeat() holds for the model's first error
-    static Result<RealError>
+    static Result<std::unique_ptr<RealError>>
     create(const Model& model, const std::filesystem::path& data, Fault fault);
-    RealError(RealError&& other) noexcept;
-    RealError& operator=(RealError&&) = delete;
-    ~RealError();
+    virtual ~RealError() = default;
 
     /// Call this in the child just before exec. It returns 0 or an errno, and is async-signal-safe.
-    [[nodiscard]] int watch() const noexcept;
+    [[nodiscard]] virtual int watch() const noexcept = 0;
     /// Call this again and again, each time after reading the program's output. A program that has
     /// printed something does not get past the error, or a later write, until that was seen.
-    void proceed() noexcept;
+    virtual void proceed() noexcept = 0;
     /// Whether the program has come to the recorded call, and whether that has failed.
-    [[nodiscard]] bool reached() const noexcept;
-    [[nodiscard]] bool fired() const noexcept;
+    [[nodiscard]] virtual bool reached() const noexcept = 0;
+    [[nodiscard]] virtual bool fired() const noexcept = 0;
     /// Undoes the fault. Requires: the program has ended. Errors: those of the fault
-    Result<Answer> finish();
-
-  private:
-    class Supervisor;
-    explicit RealError(std::unique_ptr<Supervisor> supervisor) noexcept;
-
-    std::unique_ptr<Supervisor> supervisor_;
+    virtual Result<Answer> finish() = 0;
 };
 
 } // namespace promtact::crash_model
