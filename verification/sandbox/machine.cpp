@@ -52,10 +52,6 @@ bool is_below(const fs::path& path, const fs::path& directory) {
     return path.string().starts_with(directory.string() + "/");
 }
 
-std::vector<std::string> names_in(const fs::path& directory) {
-    return list_directory(directory).value_or(std::vector<std::string>{});
-}
-
 // The entries of `directory` that the words name, as "--dir=/tmp/db/1" names /tmp/db.
 std::vector<fs::path> named_in(const fs::path& directory, const std::vector<std::string>& words) {
     constexpr std::string_view separators = " \t\n\"'`=:;,|&<>()";
@@ -149,15 +145,10 @@ Result<void> make_tmp_private(const HostFiles& files, std::vector<fs::path> visi
         };
         if (!belongs_to_a_server(named) && std::ranges::none_of(visible, holds)) return {};
     }
-    for (const std::string& name : names_in(tmp))
+    for (const std::string& name : list_directory(tmp).value_or({}))
         if (!belongs_to_a_server(tmp / name)) visible.push_back(tmp / name);
     std::ranges::sort(visible);
     return make_private(tmp, visible, 0);
-}
-
-// The kernel makes a new UUID for each read, in the format of boot_id.
-Result<std::string> new_boot_id() {
-    return read_kernel_file("/proc/sys/kernel/random/uuid");
 }
 
 // A user namespace may mount /proc only while some other mount of it has no covered file. A
@@ -275,7 +266,8 @@ Result<void> Machine::unshare() {
 
 Result<void> Machine::boot() const {
     PROMTACT_TRY(checked(::sethostname(name_.data(), name_.size()), "set the host name"));
-    PROMTACT_TRY_ASSIGN(const std::string boot_id, new_boot_id());
+    // The kernel makes a new UUID for each read, in the format of boot_id.
+    PROMTACT_TRY_ASSIGN(const auto boot_id, read_kernel_file("/proc/sys/kernel/random/uuid"));
     PROMTACT_TRY(cover_files({{"/etc/hostname", name_ + "\n"}, {boot_id_file, boot_id}}));
     for (const char* directory : {"/run", "/var/run", "/var/lock"})
         PROMTACT_TRY(make_private(directory, visible_, 2));

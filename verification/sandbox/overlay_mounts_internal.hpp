@@ -4,11 +4,31 @@
 // The mounts of an Overlay: one overlayfs for each writable mount of the host.
 #pragma once
 
+#include <promtact/base/unique_fd.hpp>
 #include <promtact/sandbox/overlay.hpp>
 
-#include "upper_directory_internal.hpp"
-
 namespace promtact::sandbox {
+
+/// A private directory that is removed with this object, or after SIGKILL by the next create().
+/// Used by one thread at a time.
+class UpperDirectory {
+  public:
+    UpperDirectory() = default;
+    UpperDirectory(const UpperDirectory&) = delete;
+    UpperDirectory& operator=(const UpperDirectory&) = delete;
+    ~UpperDirectory();
+
+    /// Tries /var/tmp, /tmp and the home directory. fd() stays empty if none is on a fit disk.
+    void create();
+    [[nodiscard]] const UniqueFd& fd() const { return directory_; }
+
+  private:
+    bool create_in(const char* place);
+
+    UniqueFd parent_{};
+    std::string name_{};
+    UniqueFd directory_{}; // locked
+};
 
 /// Unlike descriptor_path(), it also works on a thread with a descriptor table of its own.
 inline std::string process_path(const UniqueFd& fd) {

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
+//
+// Stops and continues every process of a sandbox without any of them noticing that a child stopped.
+// su, runuser and sudo stop themselves when they see that, which can be after the SIGCONT.
 #include <algorithm>
 #include <chrono>
 #include <csignal>
@@ -14,8 +17,7 @@
 #include <promtact/base/host/kernel_text.hpp>
 #include <promtact/base/host/procfs.hpp>
 #include <promtact/base/unique_fd.hpp>
-
-#include "process_tree_internal.hpp"
+#include <promtact/sandbox/sandbox.hpp>
 
 namespace promtact::sandbox {
 namespace {
@@ -29,10 +31,8 @@ Member read_member(const std::filesystem::path& directory) {
 }
 
 // The children of the sandbox's init, then their children, and so on.
-std::vector<std::vector<Member>> generations(int keeper) {
-    // The keeper shares the sandbox's mounts, so this /proc lists no process of the host.
-    const std::filesystem::path proc =
-        std::filesystem::path("/proc") / std::to_string(keeper) / "root" / "proc";
+// The keeper shares the sandbox's mounts, so its `proc` lists no process of the host.
+std::vector<std::vector<Member>> generations(const std::filesystem::path& proc) {
     std::map<int, Member> left;
     for (const TaskStat& process : read_tasks(proc))
         if (process.id > 1) left[process.id] = {process, proc / std::to_string(process.id)};
@@ -49,7 +49,7 @@ std::vector<std::vector<Member>> generations(int keeper) {
     return all;
 }
 
-bool send_signal(const Member& member, int number) {
+bool signal_member(const Member& member, int number) {
     const UniqueFd fd(::open(member.directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
     return fd && ::syscall(SYS_pidfd_send_signal, fd.get(), number, nullptr, 0) == 0;
 }
@@ -69,15 +69,17 @@ bool lists(const Member& member, std::string_view field, int signal) {
 
 } // namespace
 
-bool stop_process_tree(int keeper) {
+// Parents stop first.
+bool Sandbox::pause() {
+    if (!keeper_.running()) return false;
     const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(5);
     std::set<std::filesystem::path> stopped;
     // A process can fork until it stops, so look again until there is no new one.
     for (std::size_t known = SIZE_MAX; known != stopped.size();) {
         known = stopped.size();
-        for (const std::vector<Member>& generation : generations(keeper)) {
+        for (const std::vector<Member>& generation : generations(proc())) {
             for (const Member& member : generation)
-                if (send_signal(member, SIGSTOP)) stopped.insert(member.directory);
+                if (signal_member(member, SIGSTOP)) stopped.insert(member.directory);
             while (!std::ranges::all_of(generation, has_stopped)) {
                 if (std::chrono::steady_clock::now() > deadline) return false;
                 std::this_thread::sleep_for(std::chrono::microseconds(200));
@@ -87,31 +89,34 @@ bool stop_process_tree(int keeper) {
     return !stopped.empty();
 }
 
-void continue_process_tree(int keeper) {
-    const std::vector<std::vector<Member>> all = generations(keeper);
+// Children continue first.
+void Sandbox::resume() {
+    if (!keeper_.running()) return;
+    const std::vector<std::vector<Member>> all = generations(proc());
     for (auto generation = all.rbegin(); generation != all.rend(); ++generation) {
         for (const Member& member : *generation)
-            send_signal(member, SIGCONT);
+            signal_member(member, SIGCONT);
     }
 }
 
-void interrupt_program(int keeper, int signal) {
-    const std::vector<std::vector<Member>> all = generations(keeper);
+void Sandbox::interrupt(int signal) {
+    if (!keeper_.running()) return;
+    const std::vector<std::vector<Member>> all = generations(proc());
     for (const std::vector<Member>& generation : all) {
         for (const Member& member : generation) {
             // The program is init's first child.
             if (member.group == all[0][0].group)
-                send_signal(member, lists(member, "SigCgt", signal) ? signal : SIGINT);
+                signal_member(member, lists(member, "SigCgt", signal) ? signal : SIGINT);
         }
     }
 }
 
 // The kernel signals the whole group, but a wrapper such as `timeout` does not stop with it.
-bool awaits_terminal(int keeper, int program) {
+bool Sandbox::awaits_terminal(int program) const {
     const Member leader = read_member("/proc/" + std::to_string(program));
     if (leader.state == 'T') return true;
     if (!lists(leader, "SigIgn", SIGTTIN) && !lists(leader, "SigCgt", SIGTTIN)) return false;
-    const std::vector<std::vector<Member>> all = generations(keeper);
+    const std::vector<std::vector<Member>> all = generations(proc());
     return std::ranges::any_of(all, [&all](const std::vector<Member>& generation) {
         return std::ranges::any_of(generation, [&all](const Member& member) {
             return member.group == all[0][0].group && member.state == 'T';

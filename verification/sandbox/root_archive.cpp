@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
+// Unpacks tar archives, plain or compressed, without ever writing outside the target directory.
+//
 // libarchive only reads here. Its writer can either follow every symbolic link or none, and a layer
 // may write lib/x where lib is a link to usr/lib. We resolve each path inside the root, as umoci
 // does, and the kernel then checks that it has no link left.
@@ -23,7 +25,7 @@
 #include <promtact/base/sha256.hpp>
 #include <promtact/sandbox/rootless.hpp>
 
-#include "root_archive_internal.hpp"
+#include "root_image_internal.hpp"
 #include "root_path_internal.hpp"
 
 namespace promtact::sandbox {

@@ -20,7 +20,6 @@
 #include <promtact/sandbox/root.hpp>
 #include <promtact/sandbox/rootless.hpp>
 
-#include "root_archive_internal.hpp"
 #include "root_image_internal.hpp"
 
 namespace promtact::sandbox {

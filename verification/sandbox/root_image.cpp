@@ -12,7 +12,6 @@
 #include <promtact/base/sha256.hpp>
 #include <promtact/base/text.hpp>
 
-#include "root_archive_internal.hpp"
 #include "root_image_internal.hpp"
 #include "root_path_internal.hpp"
 
@@ -239,7 +238,7 @@ Result<Image> select_image(const std::filesystem::path& layout, const std::strin
     if (!docker || (finder.images.empty() && file_kind(layout / "index.json") != FileKind::absent))
         PROMTACT_TRY(finder.read_oci_index());
     if (finder.images.empty()) {
-        const std::vector<std::string> others(finder.platforms.begin(), finder.platforms.end());
+        const std::set<std::string>& others = finder.platforms;
         return oci::malformed(
             "it has no image for " + oci::host_platform() +
             (others.empty() ? "" : ", only for " + strings::joined(others, ", ")));

@@ -18,8 +18,6 @@
 #include <promtact/sandbox/pid_namespace.hpp>
 #include <promtact/sandbox/sandbox.hpp>
 
-#include "process_tree_internal.hpp"
-
 namespace promtact::sandbox {
 namespace {
 
@@ -65,10 +63,6 @@ int enter_sandbox(int control, int input, const std::string& pids) {
 
 } // namespace
 
-Result<Sandbox> Sandbox::start(const netns::Namespace& where, process::Options options, int input) {
-    return start(where, std::move(options), input, {});
-}
-
 Result<Sandbox> Sandbox::start(
     const netns::Namespace& where, process::Options options, int input,
     const std::function<int()>& inside) {
@@ -103,7 +97,7 @@ void Sandbox::offer_terminal() {
     const pid_t program = ::fcntl(control_.get(), F_GETOWN);
     // This can recur: gdb does not take the terminal back from its inferior if it began without.
     if (program <= 0 || ::tcgetpgrp(STDIN_FILENO) == program) return;
-    if (!sandbox::awaits_terminal(keeper_.pid(), program)) return;
+    if (!awaits_terminal(program)) return;
     // This call stops us with SIGTTOU until we are in the foreground.
     terminal_ = terminal_ || ::tcsetpgrp(STDIN_FILENO, ::getpgrp()) == 0;
     offers_terminal_ = has_terminal_ = terminal_ && give_terminal(program);
@@ -134,18 +128,6 @@ void Sandbox::send_kill() {
 
 void Sandbox::send_signal(int signal) {
     sandbox::signal_all(control_.get(), signal);
-}
-
-void Sandbox::interrupt(int signal) {
-    if (keeper_.running()) sandbox::interrupt_program(keeper_.pid(), signal);
-}
-
-bool Sandbox::pause() {
-    return keeper_.running() && sandbox::stop_process_tree(keeper_.pid());
-}
-
-void Sandbox::resume() {
-    if (keeper_.running()) sandbox::continue_process_tree(keeper_.pid());
 }
 
 process::Options foreground(std::vector<std::string> argv) {

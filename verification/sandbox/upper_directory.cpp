@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
+//
+// A place on disk for the upper layers of a user's overlays. Without root, overlayfs marks a
+// removed or replaced directory with a user attribute. tmpfs has none before Linux 6.6, which gives
+// EIO.
 #include <cstdlib>
 
 #include <fcntl.h>
@@ -13,8 +17,8 @@
 
 #include <promtact/base/os/list_directory.hpp>
 
+#include "overlay_mounts_internal.hpp"
 #include "root_path_internal.hpp"
-#include "upper_directory_internal.hpp"
 
 namespace promtact::sandbox {
 namespace upper_directory {

@@ -18,13 +18,11 @@ class Sandbox {
     /// (options.input is empty) gets our terminal once it reads from it or changes its modes, in a
     /// call of exit_code(). Until then, Ctrl-C reaches us instead. options.before_exec runs first,
     /// outside the PID namespace. Errors: those of Process::start()
-    static Result<Sandbox>
-    start(const netns::Namespace& where, process::Options options, int input = -1);
     /// `inside` runs last, in the process that becomes the program, and returns 0 or an errno. It
     /// may only make async-signal-safe calls.
     static Result<Sandbox> start(
-        const netns::Namespace& where, process::Options options, int input,
-        const std::function<int()>& inside);
+        const netns::Namespace& where, process::Options options, int input = -1,
+        const std::function<int()>& inside = {});
     Sandbox(Sandbox&&) noexcept = default;
     ~Sandbox() { kill(); }
 
@@ -55,6 +53,9 @@ class Sandbox {
         : keeper_(std::move(keeper)), control_(std::move(control)), terminal_(terminal) {}
 
     void offer_terminal();
+    /// Whether the program's process group has stopped to use the terminal. `program` is its pid in
+    /// our namespace.
+    [[nodiscard]] bool awaits_terminal(int program) const;
 
     process::Process keeper_;
     UniqueFd control_;
