@@ -3,6 +3,7 @@
 //
 // Splits a history by key and shares the budget between the keys.
 #include <algorithm>
+#include <array>
 #include <list>
 #include <map>
 #include <utility>
@@ -11,7 +12,6 @@
 #include <promtact/lin/decide.hpp>
 
 #include "conflict_internal.hpp"
-#include "stale_internal.hpp"
 
 namespace promtact::lin {
 namespace detail {
@@ -19,9 +19,8 @@ namespace {
 
 class Checker {
   public:
-    Checker(const HistoryView& history, const CheckOptions& options, bool wants_conflict)
-        : history_(history), options_(options), wants_conflict_(wants_conflict),
-          meter_(options.give_up) {
+    Checker(const HistoryView& history, const CheckOptions& options)
+        : history_(history), options_(options), meter_(options.give_up) {
         PROMTACT_ASSERT(history.size <= none / 2);
         for (Index i = 0; i < history.size; ++i) {
             const OperationView operation = history.at(i);
@@ -45,13 +44,7 @@ class Checker {
         if (open_.empty()) return decision_;
         decision_.verdict = Verdict::budget_exhausted;
         decision_.key = std::ranges::min_element(open_, {}, &OpenKey::key)->key;
-        open_.clear();
         return decision_;
-    }
-
-    [[nodiscard]] std::size_t answered() const noexcept { return answered_; }
-    [[nodiscard]] std::span<const Index> members(std::string_view key) const {
-        return by_key_.at(key);
     }
 
   private:
@@ -132,7 +125,6 @@ class Checker {
         std::vector<Index> conflict) {
         decision_ = {
             .verdict = Verdict::violation, .key = std::string(key), .states = meter_.spent.states};
-        if (!wants_conflict_) return;
         // The explanation has its own budget, so that it can neither change nor hold up a verdict.
         ConflictFinder finder(history_, problem, meter_, meter_.after({4'000'000, 200'000'000}));
         if (conflict.empty()) conflict = finder.find(suspects);
@@ -146,7 +138,6 @@ class Checker {
 
     const HistoryView& history_;
     const CheckOptions& options_;
-    bool wants_conflict_;
     Meter meter_;
     std::map<std::string_view, std::vector<Index>> by_key_{};
     std::size_t answered_ = 0;
@@ -154,43 +145,12 @@ class Checker {
     Decision decision_{};
 };
 
-/// Fills `longest` and `impossible` from a short search without zones, which would turn back
-/// early. Returns whether that search was exhaustive.
-bool find_longest(std::span<const Operation> operations, Problem problem, CheckReport& report) {
-    const std::function<bool()> no_interruption;
-    Meter meter(no_interruption);
-    Search search(std::move(problem), {}, meter);
-    const std::vector<Step>& steps = search.problem().steps;
-    const bool exhaustive = search.run({10'000, 100'000'000}) == Verdict::violation;
-    std::vector<bool> ordered(steps.size(), false);
-    for (const Index i : search.longest()) {
-        ordered[i] = true;
-        report.longest.push_back(operations[steps[i].source]);
-    }
-    Time deadline = never;
-    for (Index i = 0; i < steps.size() && steps[i].begin <= deadline; ++i) {
-        if (ordered[i] || !steps[i].required) continue;
-        deadline = std::min(deadline, steps[i].end);
-        report.impossible.push_back(operations[steps[i].source]);
-    }
-    return exhaustive;
-}
-
 } // namespace
 } // namespace detail
 
 std::string_view to_string(Verdict verdict) noexcept {
-    switch (verdict) {
-    case Verdict::linearizable:
-        return "linearizable";
-    case Verdict::violation:
-        return "violation";
-    case Verdict::vacuous:
-        return "vacuous";
-    case Verdict::budget_exhausted:
-        return "budget_exhausted";
-    }
-    return "unknown";
+    constexpr std::array names{"linearizable", "violation", "vacuous", "budget_exhausted"};
+    return names[static_cast<std::size_t>(verdict)];
 }
 
 HistoryView view_of(std::span<const Operation> operations) {
@@ -210,43 +170,7 @@ HistoryView view_of(std::span<const Operation> operations) {
 }
 
 Decision decide(const HistoryView& history, const CheckOptions& options) {
-    return detail::Checker(history, options, true).run();
-}
-
-CheckReport check(std::span<const Operation> operations, const CheckOptions& options) {
-    const HistoryView history = view_of(operations);
-    detail::Checker checker(history, options, false);
-    const Decision decision = checker.run();
-    CheckReport report{
-        .verdict = decision.verdict,
-        .key = decision.key,
-        .states = decision.states,
-        .operations = operations.size()};
-    if (report.verdict == Verdict::linearizable) {
-        report.text = "one order explains every answer";
-        return report;
-    }
-    if (report.verdict == Verdict::vacuous) {
-        report.text = std::to_string(checker.answered()) + " operations were answered, " +
-                      std::to_string(options.answered_min) + " are needed";
-        return report;
-    }
-    const bool exhaustive = detail::find_longest(
-        operations, detail::make_problem(history, checker.members(report.key)), report);
-    const std::string length = std::to_string(report.longest.size());
-    if (report.verdict == Verdict::budget_exhausted) {
-        report.text = "key " + report.key +
-                      " has too many operations at once, or of unknown outcome, to "
-                      "check them; fewer clients or more keys help";
-    } else if (exhaustive) {
-        report.text = "after the longest order of " + length + " operations on key " + report.key +
-                      ", none of the " + std::to_string(report.impossible.size()) +
-                      " that could come next fits its answer";
-    } else {
-        report.text = "no order of the operations on key " + report.key +
-                      " explains every answer; one of " + length + " fits as far as it goes";
-    }
-    return report;
+    return detail::Checker(history, options).run();
 }
 
 } // namespace promtact::lin

@@ -7,7 +7,7 @@
 #include <gtest/gtest.h>
 
 #include <promtact/base/choice.hpp>
-#include <promtact/lin/check.hpp>
+#include <promtact/lin/decide.hpp>
 
 #include "conflict_internal.hpp"
 #include "generator_internal.hpp"
@@ -25,7 +25,11 @@ HistoryEvent event(
         .value = std::move(value)};
 }
 
-CheckReport check_events(const std::vector<HistoryEvent>& events) {
+Decision check(std::span<const Operation> operations, const CheckOptions& options = {}) {
+    return decide(view_of(operations), options);
+}
+
+Decision check_events(const std::vector<HistoryEvent>& events) {
     const auto operations = operations_of(events);
     EXPECT_TRUE(operations) << operations.error().context;
     return check(*operations);
@@ -37,7 +41,7 @@ constexpr auto info = HistoryPhase::info;
 constexpr auto fail = HistoryPhase::fail;
 
 TEST(Linearizability, AStaleReadIsAViolationAndNamed) {
-    const CheckReport report = check_events({
+    const Decision report = check_events({
         event(1, 1, invoke, "write", "x 1"),
         event(1, 1, ok, "write", ""),
         event(2, 2, invoke, "write", "x 2"),
@@ -47,14 +51,13 @@ TEST(Linearizability, AStaleReadIsAViolationAndNamed) {
     });
     EXPECT_EQ(report.verdict, Verdict::violation);
     EXPECT_EQ(report.key, "x");
-    EXPECT_EQ(report.longest.size(), 2U);
-    ASSERT_EQ(report.impossible.size(), 1U);
-    EXPECT_EQ(report.impossible[0].id, 3U);
+    EXPECT_TRUE(report.isolated);
+    EXPECT_EQ(report.conflict, (std::vector<std::size_t>{1, 2}));
 }
 
 TEST(Linearizability, OverlappingOperationsMayTakeEitherOrder) {
     for (const char* seen : {"1", "2"}) {
-        const CheckReport report = check_events({
+        const Decision report = check_events({
             event(1, 1, invoke, "write", "x 1"),
             event(2, 2, invoke, "write", "x 2"),
             event(1, 1, ok, "write", ""),
@@ -85,7 +88,7 @@ TEST(Linearizability, AnUnknownOutcomeMayHaveHappenedLateOrNever) {
 }
 
 TEST(Linearizability, WhatFailedDidNotHappen) {
-    const CheckReport report = check_events({
+    const Decision report = check_events({
         event(1, 1, invoke, "write", "x 1"),
         event(1, 1, fail, "write", ""),
         event(2, 2, invoke, "read", "x"),
@@ -166,7 +169,7 @@ TEST(Linearizability, UnansweredWritesThatNobodySawCostNothing) {
         events.push_back(event(99, id, invoke, "read", "x"));
         events.push_back(event(99, id, ok, "read", id == 50 ? "" : "7"));
     }
-    const CheckReport report = check_events(events);
+    const Decision report = check_events(events);
     EXPECT_EQ(report.verdict, Verdict::violation) << "7 was overwritten by nothing";
     EXPECT_LT(report.states, 100U);
 }
@@ -358,7 +361,7 @@ TEST(Linearizability, LongCorrectHistoriesTakeFewStatesPerOperation) {
          {Shape{}, Shape{.unknown_percent = 5}, Shape{.clients = 64},
           Shape{.clients = 64, .unknown_percent = 5}, Shape{.unknown_percent = 5, .erases = true},
           Shape{.values = 5}, Shape{.appends = true}}) {
-        const CheckReport report = check(generate(shape), {.states_max = 10 * shape.operations});
+        const Decision report = check(generate(shape), {.states_max = 10 * shape.operations});
         EXPECT_EQ(report.verdict, Verdict::linearizable) << shape.clients << " clients";
     }
 }
@@ -401,7 +404,7 @@ TEST(Linearizability, AStaleReadIsFoundWhereInvocationOrderIsOtherwiseLegal) {
 TEST(Linearizability, UniqueWritesNeedNoSearch) {
     auto operations = generate({.clients = 64, .unknown_percent = 5});
     std::erase_if(operations, [](const Operation& one) { return one.answered && !one.succeeded; });
-    const CheckReport report = check(operations);
+    const Decision report = check(operations);
     EXPECT_EQ(report.verdict, Verdict::linearizable);
     EXPECT_EQ(report.states, 0U);
 }
@@ -425,7 +428,7 @@ TEST(Linearizability, AHardKeyDoesNotHideAViolationOnAnother) {
         one.key = "z";
         operations.push_back(std::move(one));
     }
-    const CheckReport report = check(operations, options);
+    const Decision report = check(operations, options);
     EXPECT_EQ(report.verdict, Verdict::violation);
     EXPECT_EQ(report.key, "z");
 }
@@ -463,8 +466,8 @@ TEST(Linearizability, ManyWritersAndFewReadersAreJudgedInFewStates) {
     constexpr std::uint64_t count = 2000;
     for (std::uint64_t seed = 1; seed <= 20; ++seed) {
         std::vector<Operation> operations = busy_history(seed, count);
-        const CheckReport good = check(operations, {.states_max = 20 * count});
-        EXPECT_EQ(good.verdict, Verdict::linearizable) << good.text;
+        const Decision good = check(operations, {.states_max = 20 * count});
+        EXPECT_EQ(good.verdict, Verdict::linearizable) << seed;
         const auto stale = std::find_if(
             operations.begin() + count / 2, operations.end(),
             [](const Operation& one) { return one.kind == OperationKind::read; });

@@ -12,6 +12,11 @@
 
 namespace promtact::lin::detail {
 
+/// The first step that needs a value of which every write was either too late or certainly
+/// overwritten, preceded by the step that shows the overwriting. Empty if there is none, or if the
+/// problem has appends. It takes O(n log n) time, and also works when values repeat.
+std::vector<Index> find_stale_read(const Problem& problem);
+
 /// Sets are ascending indices into Problem::steps. Lifetime: the arguments outlive the finder.
 class ConflictFinder {
   public:

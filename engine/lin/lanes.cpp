@@ -47,10 +47,6 @@ std::vector<Extent> lay_out(std::span<const LaneBar> bars) {
 
 } // namespace
 
-std::string escape_markup(std::string_view text) {
-    return markup::escaped(text);
-}
-
 std::string lanes_svg(std::span<const LaneBar> bars) {
     const std::vector<Extent> extents = lay_out(bars);
     std::size_t width = names_width;
@@ -75,14 +71,14 @@ std::string lanes_svg(std::span<const LaneBar> bars) {
     for (std::size_t i = 0; i < bars.size(); ++i) {
         const LaneBar& bar = bars[i];
         const std::size_t top = tops[bar.client];
-        svg += "<g><title>" + escape_markup(bar.tooltip) + "</title><rect rx='4' height='24'" +
+        svg += "<g><title>" + markup::escaped(bar.tooltip) + "</title><rect rx='4' height='24'" +
                attribute("x", extents[i].left) + attribute("y", top + 4) +
                attribute("width", extents[i].right - extents[i].left);
         svg += bar.highlighted ? " fill='#fde0dd' stroke='#c62828' stroke-width='2'"
                                : " fill='#eef1f5' stroke='#9aa4b1'";
         if (bar.unknown) svg += " stroke-dasharray='4 3'";
         svg += "/><text fill='#1c2330'" + attribute("x", extents[i].left + label_padding) +
-               attribute("y", top + 20) + ">" + escape_markup(bar.label) + "</text></g>\n";
+               attribute("y", top + 20) + ">" + markup::escaped(bar.label) + "</text></g>\n";
     }
     return svg + "</svg>\n";
 }

@@ -20,7 +20,7 @@ Search::Search(Problem problem, Zones zones, Meter& meter, Guide guide)
         links_[last].next = i;
         links_[i].previous = std::exchange(last, i);
     }
-    if (!zones_.unique.empty()) build_value_lists();
+    if (!zones_.block_of.empty()) build_value_lists();
     if (guide_ == Guide::completion && problem_.has_appends) {
         for (Index i = links_[sentinel()].next; i != sentinel(); i = links_[i].next)
             by_end_.push_back(i);
@@ -103,15 +103,6 @@ bool Search::probe(Work limit) {
         if (!advance()) pop();
     }
     return false;
-}
-
-const std::vector<Index>& Search::longest() {
-    if (path_.size() > longest_.size() + 1) {
-        longest_.resize(path_.size() - 1);
-        for (; shared_ < longest_.size(); ++shared_)
-            longest_[shared_] = path_[shared_ + 1].step;
-    }
-    return longest_;
 }
 
 /// Visits the required steps that real-time order allows next.
@@ -463,11 +454,9 @@ void Search::push(Index index, Index pool, Value after) {
 
 /// Leaves a dead end. Its shortages stay on the stack and so become those of its parent.
 void Search::pop() {
-    longest();
     const Level level = path_.back();
     path_.pop_back();
     if (path_.empty()) return;
-    shared_ = std::min(shared_, path_.size() - 1);
 
     const auto own = shortages_.begin() + level.shortages;
     meter_.spent.looks += shortages_.size() - level.shortages;

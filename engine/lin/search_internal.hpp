@@ -72,8 +72,6 @@ class Search {
     [[nodiscard]] const Zones& zones() const noexcept { return zones_; }
     /// The step with the latest completion that the search has come up against.
     [[nodiscard]] Index frontier() const noexcept { return frontier_; }
-    /// The longest legal order found.
-    const std::vector<Index>& longest();
 
   private:
     /// Interchangeable optional steps. They are taken in order of invocation.
@@ -153,8 +151,6 @@ class Search {
     std::vector<Shortage> shortages_{}; // that the failures below each level depended on
     DeadEnds dead_ends_{};
     Index frontier_ = none;
-    std::vector<Index> longest_{};
-    std::size_t shared_ = 0; // length of the prefix that longest_ has in common with the path
 };
 
 } // namespace promtact::lin::detail

@@ -4,7 +4,7 @@
 #include <iterator>
 #include <utility>
 
-#include "stale_internal.hpp"
+#include "conflict_internal.hpp"
 
 namespace promtact::lin::detail {
 namespace {

@@ -25,8 +25,6 @@ class ZoneTest {
         zones_.block_of.assign(steps_.size(), none);
         for (Index i = 0; i < zones_.blocks.size(); ++i)
             zones_.block_of[zones_.blocks[i].head] = i;
-        for (const Use& use : uses_)
-            zones_.unique.push_back(use.writers == 1);
         return std::move(zones_);
     }
 

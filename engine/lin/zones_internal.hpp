@@ -28,7 +28,6 @@ struct Zones {
     bool linearizable = false;     // proven, so no search is needed
     std::vector<Block> blocks{};   // by first_end, without the block of the initial value
     std::vector<Index> block_of{}; // by step: the block that it is the head of, or none
-    std::vector<bool> unique{};    // by value: once overwritten, it cannot return
 };
 
 /// Also marks unanswered steps as required where an answer shows that they took effect.

@@ -9,10 +9,7 @@
 
 #include <cstdint>
 #include <functional>
-#include <span>
-#include <string>
 #include <string_view>
-#include <vector>
 
 #include <promtact/lin/history.hpp>
 
@@ -34,18 +31,5 @@ struct CheckOptions {
     /// Asked now and then, some hundred times a second: true cuts the search off.
     std::function<bool()> give_up{};
 };
-
-struct CheckReport {
-    Verdict verdict = Verdict::linearizable;
-    std::string key{};                // of the violation, or of what could not be finished
-    std::string text{};               // in words
-    std::vector<Operation> longest{}; // of that key: the longest order that fits, as far as it goes
-    std::vector<Operation>
-        impossible{};           // and the operations that could come next, none of which fits
-    std::uint64_t states = 0;   // visited
-    std::size_t operations = 0; // judged
-};
-
-CheckReport check(std::span<const Operation> operations, const CheckOptions& options = {});
 
 } // namespace promtact::lin

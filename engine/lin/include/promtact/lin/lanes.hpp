@@ -8,7 +8,6 @@
 #include <cstdint>
 #include <span>
 #include <string>
-#include <string_view>
 
 namespace promtact::lin {
 
@@ -25,8 +24,5 @@ struct LaneBar {
 /// An <svg> element that needs no style sheet. The axis is stretched so that every label fits.
 /// Labels and tooltips are plain text.
 std::string lanes_svg(std::span<const LaneBar> bars);
-
-/// Plain text as the content of an HTML or SVG element, or of a quoted attribute.
-std::string escape_markup(std::string_view text);
 
 } // namespace promtact::lin
