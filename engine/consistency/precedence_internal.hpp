@@ -14,6 +14,30 @@
 
 namespace promtact::consistency::detail {
 
+/// A step of a transaction.
+struct StepPlace {
+    Id transaction = no_id;
+    Id step = 0;
+};
+
+/// The input of a class that infers dependencies. Lifetime: `transactions` outlives the object.
+class TransactionSteps {
+  public:
+    /// By transaction: whether it is `ok`, or a read shows one of its writes.
+    [[nodiscard]] const std::vector<bool>& committed() const { return committed_; }
+
+  protected:
+    explicit TransactionSteps(std::span<const Transaction> transactions)
+        : transactions_(transactions), committed_(transactions.size()) {}
+    [[nodiscard]] const Step& step_at(StepPlace place) const {
+        return transactions_[place.transaction].steps[place.step];
+    }
+    [[nodiscard]] Outcome outcome_of(Id id) const { return transactions_[id].call.outcome; }
+
+    std::span<const Transaction> transactions_;
+    std::vector<bool> committed_;
+};
+
 /// "T12"
 std::string transaction_name(std::size_t index);
 

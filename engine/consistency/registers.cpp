@@ -8,30 +8,15 @@
 #include "registers_internal.hpp"
 
 namespace promtact::consistency::detail {
-namespace {
-
-Findings register_findings(const Names& names) {
-    return {{"garbage-read", "G1a", "G1b", "G1c", "internal", "lost-update"}, names};
-}
-
-} // namespace
 
 Registers::Registers(
     std::span<const Transaction> transactions, std::optional<Value> initial, const Names& names)
-    : transactions_(transactions), initial_(initial),
-      findings_{register_findings(names), register_findings(names), register_findings(names)},
-      committed_(transactions.size()) {}
+    : TransactionSteps(transactions), initial_(initial),
+      findings_(
+          3, Findings({"garbage-read", "G1a", "G1b", "G1c", "internal", "lost-update"}, names)) {}
 
 const Findings& Registers::findings(Visibility visibility) const {
     return findings_[static_cast<std::size_t>(std::min(visibility, Visibility::snapshot))];
-}
-
-const Step& Registers::step_at(StepPlace place) const {
-    return transactions_[place.transaction].steps[place.step];
-}
-
-Outcome Registers::outcome_of(Id transaction) const {
-    return transactions_[transaction].call.outcome;
 }
 
 std::string Registers::show_result(StepPlace read) const {

@@ -16,12 +16,6 @@
 
 namespace promtact::consistency::detail {
 
-/// A step of a transaction.
-struct StepPlace {
-    Id transaction = no_id;
-    Id step = 0;
-};
-
 /// Versions of a key, each written by a transaction that had read the one before. From snapshot
 /// isolation up, no other version can come between them.
 struct Chain {
@@ -32,7 +26,7 @@ struct Chain {
 };
 
 /// Lifetime: `transactions` and `names` outlive the object.
-class Registers {
+class Registers : public TransactionSteps {
   public:
     Registers(
         std::span<const Transaction> transactions, std::optional<Value> initial,
@@ -45,8 +39,6 @@ class Registers {
     [[nodiscard]] const Findings& findings(Visibility visibility) const;
     /// The wr arcs, and the rw arcs that hold in every order of the chains.
     [[nodiscard]] EdgeList dependencies() const;
-    /// By transaction: whether it is `ok`, or a read shows one of its writes.
-    [[nodiscard]] const std::vector<bool>& committed() const { return committed_; }
     /// Ordered by the transaction of `first`.
     [[nodiscard]] std::span<const Chain> chains() const { return chains_; }
     [[nodiscard]] Id keys() const { return size_of(keys_); }
@@ -97,8 +89,6 @@ class Registers {
         Id version = no_id; // of a write
     };
 
-    [[nodiscard]] const Step& step_at(StepPlace place) const;
-    [[nodiscard]] Outcome outcome_of(Id transaction) const;
     [[nodiscard]] std::string show_result(StepPlace read) const;
     [[nodiscard]] std::string show_read(StepPlace read) const;
     [[nodiscard]] bool reads_initial(const Step& read) const;
@@ -115,10 +105,8 @@ class Registers {
     void add_read(StepPlace read, Id key);
     void link_chains(std::span<const StepIds> steps);
 
-    std::span<const Transaction> transactions_;
     std::optional<Value> initial_;
-    std::array<Findings, 3> findings_; // by Visibility; the last also serves `serial`
-    std::vector<bool> committed_;
+    std::vector<Findings> findings_; // by Visibility; the last also serves `serial`
     Numbering key_ids_{};
     Numbering version_ids_{}; // by value, in the scope of its key
     std::vector<Key> keys_{};

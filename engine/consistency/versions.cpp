@@ -9,25 +9,16 @@
 namespace promtact::consistency::detail {
 
 Versions::Versions(std::span<const Transaction> transactions, bool snapshots, Findings& findings)
-    : transactions_(transactions), snapshots_(snapshots), findings_(findings),
-      committed_(transactions.size()) {}
+    : TransactionSteps(transactions), snapshots_(snapshots), findings_(findings) {}
 
-const Step& Versions::step_at(Place place) const {
-    return transactions_[place.transaction].steps[place.step];
-}
-
-Outcome Versions::outcome_of(Id transaction) const {
-    return transactions_[transaction].call.outcome;
-}
-
-std::string Versions::show_read(Place read, Id focus) const {
+std::string Versions::show_read(StepPlace read, Id focus) const {
     const Step& step = step_at(read);
     return concat(
         {transaction_name(read.transaction), " read key ", findings_.value(step.key), " = ",
          findings_.list(step.list, focus)});
 }
 
-std::string Versions::show_append(Place append) const {
+std::string Versions::show_append(StepPlace append) const {
     return concat(
         {transaction_name(append.transaction), "'s append of ",
          findings_.value(step_at(append).element)});
@@ -68,7 +59,7 @@ Result<void> Versions::infer(EdgeList& graph) {
     return {};
 }
 
-Result<void> Versions::index_step(Place place) {
+Result<void> Versions::index_step(StepPlace place) {
     const Step& step = step_at(place);
     const Outcome outcome = outcome_of(place.transaction);
     StepIds& ids = steps_.emplace_back(StepIds{.key = key_ids_.add(step.key)});
@@ -144,7 +135,7 @@ void Versions::add_unread_appends(EdgeList& graph) {
 }
 
 /// Finds what is wrong with a read that is not a legal prefix of the longest one.
-void Versions::inspect(Place read, Id key) {
+void Versions::inspect(StepPlace read, Id key) {
     const std::span<const Value> list = step_at(read).list;
     const Key& state = keys_[key];
     const auto differs = std::ranges::mismatch(list, state.list);
@@ -192,7 +183,7 @@ void Versions::inspect(Place read, Id key) {
 
 /// A read must end in the transaction's earlier appends, and have none of its later ones. Removes
 /// them from `snapshot`.
-bool Versions::check_own_appends(Place read, Key& key, std::span<const Value>& snapshot) {
+bool Versions::check_own_appends(StepPlace read, Key& key, std::span<const Value>& snapshot) {
     const auto report = [&](std::string_view relation, Id append) {
         if (Anomaly* const first = findings_.add("internal")) {
             first->operations = {read.transaction};
@@ -232,7 +223,7 @@ bool Versions::check_own_appends(Place read, Key& key, std::span<const Value>& s
     return true;
 }
 
-void Versions::add_read(Place read, Id id, EdgeList& graph) {
+void Versions::add_read(StepPlace read, Id id, EdgeList& graph) {
     Key& key = keys_[id];
     std::span<const Value> snapshot = step_at(read).list;
     const bool legal = snapshot.size() <= key.legal &&
@@ -264,8 +255,8 @@ void Versions::add_read(Place read, Id id, EdgeList& graph) {
 }
 
 /// For a read whose transaction also appends to the key. The hub would lead it back to itself.
-void Versions::add_update(Place read, const Key& key, Id length, EdgeList& graph) {
-    Place& updater = versions_[key.first_version + length].updater;
+void Versions::add_update(StepPlace read, const Key& key, Id length, EdgeList& graph) {
+    StepPlace& updater = versions_[key.first_version + length].updater;
     if (updater.transaction == read.transaction) return;
     const bool is_latest = length == key.legal && key.hub != no_id;
     if (updater.transaction == no_id) {
@@ -290,7 +281,7 @@ void Versions::add_update(Place read, const Key& key, Id length, EdgeList& graph
 
 Dependency Versions::describe(const Edge& edge) const {
     const Kinds kind = edge.arc.kind;
-    const Place place{kind == rw ? edge.from : edge.arc.to, edge.arc.step};
+    const StepPlace place{kind == rw ? edge.from : edge.arc.to, edge.arc.step};
     const Step& step = step_at(place);
     const Id id = key_ids_.find(step.key);
     const Key& key = keys_[id];
@@ -311,7 +302,7 @@ Dependency Versions::describe(const Edge& edge) const {
             ++element;
         result.text = show_read(place) + ", which has " + show_append(append_of(*element).place);
     } else {
-        Place missed{edge.arc.to, 0};
+        StepPlace missed{edge.arc.to, 0};
         while (step_at(missed).is_read || step_at(missed).key != step.key ||
                append_of(step_at(missed).element).position < step.list.size()) {
             ++missed.step;

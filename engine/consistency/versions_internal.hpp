@@ -20,7 +20,7 @@
 
 namespace promtact::consistency::detail {
 
-class Versions {
+class Versions : public TransactionSteps {
   public:
     /// With `snapshots`, all reads of a transaction must see the same state.
     Versions(std::span<const Transaction> transactions, bool snapshots, Findings& findings);
@@ -28,8 +28,6 @@ class Versions {
     /// Adds the ww, wr and rw arcs. Errors: as for check_list_append().
     Result<void> infer(EdgeList& graph);
 
-    /// By transaction: whether it is `ok`, or a read shows one of its appends.
-    [[nodiscard]] const std::vector<bool>& committed() const { return committed_; }
     [[nodiscard]] const std::vector<UnreadAppend>& unread() const { return unread_; }
     [[nodiscard]] std::uint64_t reads() const { return reads_; }
     [[nodiscard]] std::uint64_t observed() const { return observed_; }
@@ -38,13 +36,8 @@ class Versions {
     [[nodiscard]] Dependency describe(const Edge& edge) const;
 
   private:
-    /// A step of a transaction.
-    struct Place {
-        Id transaction = no_id;
-        Id step = 0;
-    };
     struct Append {
-        Place place{};
+        StepPlace place{};
         Id key = 0;
         Id previous = no_id;  // by the same transaction to the same key
         Id position = no_id;  // in the longest read
@@ -60,7 +53,7 @@ class Versions {
         std::span<const Value> snapshot{};
     };
     struct Key {
-        Place longest{};
+        StepPlace longest{};
         std::span<const Value> list{}; // that the longest read returned
         Id legal = 0;                  // how many elements precede the first anomaly in it
         Id first_version = 0;          // an index into versions_
@@ -69,32 +62,28 @@ class Versions {
     };
     /// A state of a key, from the empty list to the legal part of the longest read.
     struct Version {
-        Id append = no_id; // that made it
-        Place updater{};   // the first read of it whose transaction also appends to the key
+        Id append = no_id;   // that made it
+        StepPlace updater{}; // the first read of it whose transaction also appends to the key
     };
     struct StepIds {
         Id key = 0;
         Id append = no_id;
     };
 
-    [[nodiscard]] const Step& step_at(Place place) const;
-    [[nodiscard]] Outcome outcome_of(Id transaction) const;
-    [[nodiscard]] std::string show_read(Place read, Id focus = no_id) const;
-    [[nodiscard]] std::string show_append(Place append) const;
+    [[nodiscard]] std::string show_read(StepPlace read, Id focus = no_id) const;
+    [[nodiscard]] std::string show_append(StepPlace append) const;
     static Progress& progress_of(Key& key, Id transaction);
 
-    Result<void> index_step(Place place);
+    Result<void> index_step(StepPlace place);
     void order_key(Id id, EdgeList& graph);
     void add_unread_appends(EdgeList& graph);
-    void inspect(Place read, Id key);
-    bool check_own_appends(Place read, Key& key, std::span<const Value>& snapshot);
-    void add_read(Place read, Id id, EdgeList& graph);
-    void add_update(Place read, const Key& key, Id length, EdgeList& graph);
+    void inspect(StepPlace read, Id key);
+    bool check_own_appends(StepPlace read, Key& key, std::span<const Value>& snapshot);
+    void add_read(StepPlace read, Id id, EdgeList& graph);
+    void add_update(StepPlace read, const Key& key, Id length, EdgeList& graph);
 
-    std::span<const Transaction> transactions_;
     bool snapshots_;
     Findings& findings_;
-    std::vector<bool> committed_;
     Numbering key_ids_{};
     Numbering append_ids_{}; // by element, in the scope of its key
     std::vector<Key> keys_{};

@@ -5,6 +5,7 @@
 
 #include <promtact/base/assert.hpp>
 #include <promtact/base/choice.hpp>
+#include <promtact/base/text.hpp>
 #include <promtact/consistency/operators.hpp>
 
 #include "consistency/findings_internal.hpp"
@@ -13,10 +14,7 @@ namespace promtact::consistency {
 namespace {
 
 std::string nodes_text(const NodeSet& nodes) {
-    std::string text = "[";
-    for (const std::uint32_t node : nodes)
-        text.append(text.size() > 1 ? "," : "").append(std::to_string(node));
-    return text + "]";
+    return '[' + strings::joined(nodes, ",") + ']';
 }
 
 bool has_target(std::string_view operation, std::size_t members, std::uint32_t nodes) {
