@@ -16,6 +16,8 @@
 
 namespace promtact::scenario {
 
+inline constexpr std::uint64_t steps_limit = std::uint64_t{1} << 40;
+
 /// What the scenario says besides its faults.
 struct FaultContext {
     std::uint64_t nodes = 0; // 0: not known, its own problem is noted already

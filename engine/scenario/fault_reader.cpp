@@ -14,8 +14,6 @@
 namespace promtact::scenario {
 namespace {
 
-constexpr std::uint64_t steps_max = std::uint64_t{1} << 40;
-
 std::string kinds() {
     return strings::joined(all_fault_kinds, ", ", [](FaultKind kind) { return to_string(kind); }) +
            ", power";
@@ -45,12 +43,11 @@ class FaultReader {
             return fault_;
         }
         fault_.kind = *kind;
-        fault_.params = default_params(*kind);
         read_window();
         read_nodes();
         read_process();
         skip_timing();
-        read_params();
+        fault_.params = read_params();
         object_.finish();
         return fault_;
     }
@@ -110,10 +107,9 @@ class FaultReader {
         if (role_from(item.text) || item.text == "clients" || item.text == "source") return false;
         const auto found = context_.words->find(item.text);
         if (found == context_.words->end()) {
-            std::string known = "leader, follower, others";
-            for (const auto& entry : *context_.words)
-                known += ", " + entry.first;
-            problems_.add(item.at, "a node is a number, or one of " + known);
+            problems_.add(
+                item.at, "a node is a number, or one of leader, follower, others, " +
+                             strings::joined(*context_.words, ", ", &NodeWords::value_type::first));
             return true;
         }
         for (const NodeId node : found->second)
@@ -134,8 +130,8 @@ class FaultReader {
         }
     }
     void read_window() {
-        const auto start = object_.optional_u64("start", 0, steps_max);
-        const auto end = object_.optional_u64("end", 0, steps_max);
+        const auto start = object_.optional_u64("start", 0, steps_limit);
+        const auto end = object_.optional_u64("end", 0, steps_limit);
         fault_.start = Step(start.value_or(0));
         if (end && *end != 0) fault_.end = Step(*end); // 0 is the reference's "unbounded"
         if (fault_.end <= fault_.start) object_.complain("end", "must be after start");
@@ -150,13 +146,9 @@ class FaultReader {
         const NodeFields names = node_fields(fault_.kind);
         fault_.a = node_list(names.a, names.required);
         if (!names.b.empty()) fault_.b = node_list(names.b, names.required);
-        if (fault_.kind == FaultKind::split) {
-            for (const NodeId node : fault_.a) {
-                if (std::find(fault_.b.begin(), fault_.b.end(), node) != fault_.b.end()) {
-                    object_.complain(
-                        "b", "has node " + word_for(node) + ", which is on both sides");
-                }
-            }
+        for (const NodeId node : fault_.a) {
+            if (fault_.kind == FaultKind::split && std::ranges::contains(fault_.b, node))
+                object_.complain("b", "has node " + word_for(node) + ", which is on both sides");
         }
         if (fault_.kind == FaultKind::link && fault_.a.size() == 1 && fault_.a == fault_.b)
             object_.complain("to", "must name another node than \"from\": they are to be distinct");
@@ -227,7 +219,7 @@ class FaultReader {
     std::optional<FaultDuration> duration(std::string_view name) {
         const JsonValue* value = object_.any(name);
         if (value == nullptr) return std::nullopt;
-        if (value->kind == JsonKind::integer && !value->negative && value->integer <= steps_max)
+        if (value->kind == JsonKind::integer && !value->negative && value->integer <= steps_limit)
             return FaultDuration{.unit = FaultDuration::Unit::steps, .count = value->integer};
         if (value->kind == JsonKind::text) {
             const auto parsed = parse_duration(value->text);
@@ -241,7 +233,7 @@ class FaultReader {
         }
         problems_.add(
             value->at, "\"" + std::string(name) + "\" must be a number of steps, 0.." +
-                           std::to_string(steps_max) + ", or a duration such as \"25ms\"");
+                           std::to_string(steps_limit) + ", or a duration such as \"25ms\"");
         return std::nullopt;
     }
     FaultDuration required_duration(std::string_view name) {
@@ -268,42 +260,36 @@ class FaultReader {
 
     // --- parameters ---
 
-    void read_params() {
+    FaultParams read_params() {
         switch (fault_.kind) {
         case FaultKind::loss:
-            fault_.params = LossParams{.probability = ppm("probability")};
-            return;
+            return LossParams{.probability = ppm("probability")};
         case FaultKind::burst:
-            fault_.params = BurstParams{
+            return BurstParams{
                 .enter_bad = ppm("enterBad"),
                 .leave_bad = ppm("leaveBad"),
                 .loss_good = ppm("lossGood", Ppm{}),
                 .loss_bad = ppm("lossBad", Ppm(Ppm::one))};
-            return;
         case FaultKind::delay:
             return read_delay();
         case FaultKind::reorder:
-            fault_.params = ReorderParams{
+            return ReorderParams{
                 .probability = ppm("probability"),
                 .hold = required_duration("hold"),
                 .held_max = static_cast<std::uint32_t>(
                     object_.optional_u64("heldMax", 1, 1'000'000).value_or(1))};
-            return;
         case FaultKind::duplicate:
-            fault_.params = DuplicateParams{.probability = ppm("probability")};
-            return;
+            return DuplicateParams{.probability = ppm("probability")};
         case FaultKind::corrupt:
-            fault_.params = CorruptParams{
+            return CorruptParams{
                 .probability = ppm("probability"),
                 .detected = object_.optional_bool("detected").value_or(true),
                 .bits =
                     static_cast<std::uint32_t>(object_.optional_u64("bits", 1, 64).value_or(1))};
-            return;
         case FaultKind::rate:
-            fault_.params = RateParams{
+            return RateParams{
                 .bits_per_second = object_.require_u64("bitsPerSecond", 8, 1'000'000'000'000ULL),
                 .queue = size("queue").value_or(Bytes{64U << 10})};
-            return;
         case FaultKind::flap:
             return read_flap();
         case FaultKind::clock:
@@ -311,17 +297,14 @@ class FaultReader {
         case FaultKind::disk:
             return read_disk();
         case FaultKind::reset:
-            fault_.params = ResetParams{.probability = ppm("probability")};
-            return;
+            return ResetParams{.probability = ppm("probability")};
         case FaultKind::syn:
-            fault_.params = SynParams{.probability = ppm("probability")};
-            return;
+            return SynParams{.probability = ppm("probability")};
         case FaultKind::mtu: {
             const auto largest = size("largest");
             if (!largest && object_.any("largest") == nullptr)
                 object_.complain("largest", "is missing: a number of bytes");
-            fault_.params = MtuParams{.largest = largest.value_or(Bytes{})};
-            return;
+            return MtuParams{.largest = largest.value_or(Bytes{})};
         }
         case FaultKind::split:
         case FaultKind::isolate:
@@ -329,10 +312,11 @@ class FaultReader {
         case FaultKind::crash:
         case FaultKind::restart:
         case FaultKind::pause:
-            return;
+            break;
         }
+        return std::monostate{};
     }
-    void read_delay() {
+    DelayParams read_delay() {
         DelayParams params;
         const std::string shape = object_.optional_string("distribution").value_or("");
         const auto found = std::find(delay_shapes.begin(), delay_shapes.end(), shape);
@@ -355,18 +339,18 @@ class FaultReader {
         }
         if (params.shape == DelayShape::fixed && params.jitter.count > 0)
             object_.complain("jitter", "does not go with a fixed delay");
-        fault_.params = std::move(params);
+        return params;
     }
-    void read_flap() {
+    FlapParams read_flap() {
         FlapParams params{
             .up = required_duration("up"),
             .down = required_duration("down"),
             .phase = duration("phase").value_or(FaultDuration{})};
         if (params.down.count == 0 && object_.any("down") != nullptr)
             object_.complain("down", "must not be 0: a link that is never down does not flap");
-        fault_.params = params;
+        return params;
     }
-    void read_clock() {
+    ClockParams read_clock() {
         ClockParams params{
             .rate_ppm = static_cast<std::int32_t>(
                 object_.optional_i64("rate", -1'000'000, 10'000'000).value_or(0))};
@@ -380,18 +364,18 @@ class FaultReader {
         }
         if (object_.any("rate") == nullptr && object_.any("jump") == nullptr)
             object_.complain("rate", "or \"jump\" is needed by a clock fault");
-        fault_.params = params;
+        return params;
     }
     // For the simulator, every request is so slow that none ends within the window.
-    void read_stall() {
+    DiskParams read_stall() {
         const std::uint64_t end =
             fault_.end == end_of_run ? context_.steps + 1 : fault_.end.value();
-        fault_.params = DiskParams{
+        return DiskParams{
             .fault = DiskFault::slow,
             .probability = Ppm(Ppm::one),
             .delay = {.count = end - std::min(end, fault_.start.value())}};
     }
-    void read_disk() {
+    DiskParams read_disk() {
         DiskParams params;
         const std::string name = object_.require_string("fault");
         if (name == "stall") return read_stall();
@@ -407,7 +391,7 @@ class FaultReader {
         if (by_chance) params.probability = ppm("probability", Ppm(Ppm::one));
         if (params.fault == DiskFault::slow) params.delay = required_duration("delay");
         if (params.fault == DiskFault::full) params.capacity = size("capacity").value_or(Bytes{});
-        fault_.params = params;
+        return params;
     }
 
     const JsonValue& value_;

@@ -16,8 +16,8 @@ constexpr Bytes results_max{std::uint64_t{64} << 20};
 constexpr std::size_t table_size = 128;
 
 /// The buckets of one measurement of a results file, [low, high, count] each.
-Result<Histogram>
-histogram_of(const JsonValue& measurement, const std::string& source, JsonProblems& problems) {
+Result<Histogram> histogram_of(const JsonValue& measurement, const std::string& source) {
+    JsonProblems problems;
     const auto number = [&](std::string_view name) {
         const JsonValue* value = measurement.find(name);
         return value != nullptr && value->kind == JsonKind::integer ? value->integer : 0;
@@ -57,9 +57,7 @@ table_of(const std::string& reference, const std::filesystem::path& directory) {
             const JsonValue* name = one.find("name");
             if (name == nullptr || one.find("histogram") == nullptr) continue;
             if (!wanted.empty() && name->text != wanted) continue;
-            JsonProblems problems;
-            PROMTACT_TRY_ASSIGN(
-                const Histogram histogram, histogram_of(one, path.string(), problems));
+            PROMTACT_TRY_ASSIGN(const Histogram histogram, histogram_of(one, path.string()));
             if (histogram.count() == 0) break;
             std::vector<std::uint64_t> table;
             table.reserve(table_size);

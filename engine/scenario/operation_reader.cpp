@@ -8,11 +8,6 @@
 #include "fault_fields_internal.hpp"
 
 namespace promtact::scenario {
-namespace {
-
-constexpr std::uint64_t operation_steps_max = std::uint64_t{1} << 40;
-
-} // namespace
 
 void add_node(
     const JsonValue& item, const FaultContext& context, std::vector<NodeId>& nodes,
@@ -59,10 +54,9 @@ read_operation(const JsonValue& value, const FaultContext& context, JsonProblems
             add_node(*nodes, context, operation.nodes, problems);
         }
     }
-    operation.start = Step(object.optional_u64("start", 0, operation_steps_max).value_or(0));
-    if (const auto end = object.optional_u64("end", 1, operation_steps_max))
-        operation.end = Step(*end);
-    operation.every = {object.optional_u64("every", 0, operation_steps_max).value_or(0)};
+    operation.start = Step(object.optional_u64("start", 0, steps_limit).value_or(0));
+    if (const auto end = object.optional_u64("end", 1, steps_limit)) operation.end = Step(*end);
+    operation.every = {object.optional_u64("every", 0, steps_limit).value_or(0)};
     if (operation.end <= operation.start) object.complain("end", "must be after start");
     if (context.steps > 0 && operation.start.value() > context.steps) {
         object.complain(

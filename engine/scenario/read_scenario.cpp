@@ -4,6 +4,7 @@
 
 #include <promtact/base/durations.hpp>
 #include <promtact/base/numbers.hpp>
+#include <promtact/base/text/format.hpp>
 #include <promtact/scenario/kernel.hpp>
 #include <promtact/scenario/read_scenario.hpp>
 
@@ -12,7 +13,6 @@
 namespace promtact::scenario {
 namespace {
 
-constexpr std::uint64_t steps_limit = std::uint64_t{1} << 40;
 constexpr std::uint64_t delay_limit = std::uint64_t{1} << 40;
 constexpr std::uint64_t run_limit_ns = 10 * 365 * 86'400'000'000'000ULL;
 constexpr std::size_t faults_max = 10'000;
@@ -41,8 +41,11 @@ class ScenarioReader {
         scenario_.crash_loses_sent = object_.optional_bool("crashLosesSent").value_or(true);
         read_workload();
         read_settings();
-        read_operations();
-        read_faults();
+        const FaultContext plain{.nodes = scenario_.nodes, .steps = scenario_.steps};
+        scenario_.operations = read_list("operations", "an operation", read_operation, plain);
+        scenario_.faults = read_list(
+            "faults", "a fault", read_fault,
+            {plain.nodes, plain.steps, /*roles=*/true, /*kernel=*/words_ != nullptr, words_});
         read_expectation();
         object_.optional_object("cluster"); // real processes: read by the chaos runner alone
         object_.finish();
@@ -62,11 +65,8 @@ class ScenarioReader {
         }
         if (text.empty()) return object_.complain("seed", "is an invalid seed: it is empty");
         const auto seed = parse_seed(text);
-        if (seed) {
-            scenario_.seed = *seed;
-        } else {
-            object_.complain("seed", "is an invalid seed: " + seed.error().context);
-        }
+        if (!seed) return object_.complain("seed", "is an invalid seed: " + seed.error().context);
+        scenario_.seed = *seed;
     }
     void read_tick() {
         const auto text = object_.optional_string("tick");
@@ -143,43 +143,27 @@ class ScenarioReader {
             scenario_.settings.push_back({item.name, item.integer});
         }
     }
-    void read_operations() {
-        const JsonValue* value = object_.optional_array("operations");
-        if (value == nullptr) return;
+    template <class Item>
+    std::vector<Item> read_list(
+        std::string_view name, std::string_view an_item,
+        Item (*read_item)(const JsonValue&, const FaultContext&, JsonProblems&),
+        const FaultContext& context) {
+        const JsonValue* value = object_.optional_array(name);
+        if (value == nullptr) return {};
         if (value->children.size() > faults_max) {
-            return problems_.add(
-                value->at, "more than " + std::to_string(faults_max) + " operations");
+            problems_.add(value->at, format_text("more than {} {}", faults_max, name));
+            return {};
         }
-        const FaultContext context{.nodes = scenario_.nodes, .steps = scenario_.steps};
+        std::vector<Item> items;
         for (const JsonValue& item : value->children) {
-            if (item.kind != JsonKind::object) {
+            if (item.kind == JsonKind::object) {
+                items.push_back(read_item(item, context, problems_));
+            } else {
                 problems_.add(
-                    item.at, "an operation is an object, not " + std::string(to_string(item.kind)));
-                continue;
+                    item.at, format_text("{} is an object, not {}", an_item, to_string(item.kind)));
             }
-            scenario_.operations.push_back(read_operation(item, context, problems_));
         }
-    }
-    void read_faults() {
-        const JsonValue* value = object_.optional_array("faults");
-        if (value == nullptr) return;
-        if (value->children.size() > faults_max) {
-            return problems_.add(value->at, "more than " + std::to_string(faults_max) + " faults");
-        }
-        const FaultContext context{
-            .nodes = scenario_.nodes,
-            .steps = scenario_.steps,
-            .roles = true,
-            .kernel = words_ != nullptr,
-            .words = words_};
-        for (const JsonValue& item : value->children) {
-            if (item.kind != JsonKind::object) {
-                problems_.add(
-                    item.at, "a fault is an object, not " + std::string(to_string(item.kind)));
-                continue;
-            }
-            scenario_.faults.push_back(read_fault(item, context, problems_));
-        }
+        return items;
     }
     void read_expectation() {
         const JsonValue* value = object_.optional_object("expect");

@@ -39,17 +39,14 @@ class FaultWriter {
         const bool is_power = fault.kind == FaultKind::crash && fault.cuts_power;
         json_.field("type", is_power ? std::string_view("power") : to_string(fault.kind));
         const NodeFields names = node_fields(fault.kind);
-        nodes(names.a, fault.a);
-        nodes(names.b, fault.b);
+        write_nodes(json_, names.a, fault.a);
+        write_nodes(json_, names.b, fault.b);
         if (fault.start.value() > 0) json_.field("start", fault.start.value());
         if (fault.end != end_of_run) json_.field("end", fault.end.value());
         std::visit([this](const auto& params) { write_params(params); }, fault.params);
     }
 
   private:
-    void nodes(std::string_view name, const std::vector<NodeId>& nodes) {
-        write_nodes(json_, name, nodes);
-    }
     void duration(std::string_view name, const FaultDuration& value) {
         if (value.unit == FaultDuration::Unit::steps) return json_.field(name, value.count);
         json_.field(name, in_words(value.count));
