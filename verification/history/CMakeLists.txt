@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright the Promtact authors
 promtact_library(history UNIT verification/history
-                 SOURCES check.cpp check_file.cpp edn.cpp encoding.cpp errors.cpp events.cpp forms.cpp history.cpp
+                 SOURCES check.cpp check_file.cpp edn.cpp errors.cpp events.cpp forms.cpp history.cpp
                          log_lines.cpp models.cpp read.cpp report.cpp timeline.cpp times.cpp value_types.cpp
                          wording.cpp pairing.cpp workload.cpp workload_read.cpp workload_report.cpp
                          workload_values.cpp cycle_svg.cpp log_events.cpp

@@ -2,6 +2,7 @@
 // Copyright the Promtact authors
 
 #include <promtact/base/text/format.hpp>
+#include <promtact/base/text/user_text.hpp>
 #include <promtact/cli/word.hpp>
 
 #include "events_internal.hpp"
@@ -59,7 +60,34 @@ Result<Skipped> visit_maps(FormReader reader, const EventVisitor& visit) {
     return Skipped{.comments = reader.commented()};
 }
 
+/// Removes the colour and erase codes that a terminal capture or `grep --color` leaves.
+void strip_colours(std::string& text) {
+    std::size_t kept = text.find('\x1B');
+    if (kept == std::string::npos) return;
+    for (std::size_t at = kept; at < text.size(); ++at) {
+        const std::size_t end = text.compare(at, 2, "\x1B[") == 0
+                                    ? text.find_first_not_of("0123456789;", at + 2)
+                                    : std::string::npos;
+        if (end != std::string::npos && (text[end] == 'm' || text[end] == 'K')) {
+            at = end;
+        } else {
+            text[kept++] = text[at];
+        }
+    }
+    text.resize(kept);
+}
+
 } // namespace
+
+Result<void> make_plain_text(std::string& text, std::string_view name) {
+    strip_colours(text);
+    if (text.ends_with('\x1A')) text.pop_back();
+    // to_edn() stores a server's values and errors as they came, which need not be UTF-8.
+    PROMTACT_TRY_ASSIGN(
+        const std::string_view plain, strings::user_text(text, name, strings::HighBytes::any));
+    text.erase(0, text.size() - plain.size());
+    return {};
+}
 
 Format detect_format(std::string_view text) {
     FormReader reader(text, false);

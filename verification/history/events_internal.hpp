@@ -6,11 +6,15 @@
 
 #include <cstdint>
 #include <functional>
+#include <string>
 #include <string_view>
 
 #include "forms_internal.hpp"
 
 namespace promtact::history::detail {
+
+/// Removes the byte order mark, colour codes and a final Ctrl-Z. Errors: those of user_text()
+Result<void> make_plain_text(std::string& text, std::string_view name);
 
 enum class Format : std::uint8_t { edn, json_array, json_lines, log };
 Format detect_format(std::string_view text);
@@ -35,6 +39,14 @@ struct Event {
 /// Converters from EDN to JSON may keep the colon of a keyword.
 inline std::string_view name_of(const Form& form) {
     return form.text.substr(form.text.starts_with(':') ? 1 : 0);
+}
+
+/// `missing` unless the form is a map with that field.
+inline const Form& member_of(const Form& map, std::string_view name) {
+    if (map.kind != Form::Kind::map) return missing;
+    for (const Form* key = map.first(); key != map.sibling(); key = key->sibling()->sibling())
+        if (name_of(*key) == name) return *key->sibling();
+    return missing;
 }
 
 inline bool is_nemesis(const Event& event) {

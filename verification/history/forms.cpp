@@ -8,7 +8,6 @@
 #include <promtact/base/text/format.hpp>
 #include <promtact/cli/word.hpp>
 
-#include "encoding_internal.hpp"
 #include "forms_internal.hpp"
 
 namespace promtact::history::detail {
@@ -31,6 +30,23 @@ std::string_view plain_number(std::string_view token) {
     const std::size_t end = token.find_first_not_of("0123456789", token[0] == '-' ? 1 : 0);
     if (end == 0 || end == std::string_view::npos) return token;
     return token.substr(end) == "N" || token.substr(end) == ".0" ? token.substr(0, end) : token;
+}
+
+/// Appends UTF-16 code units as UTF-8. An unpaired surrogate is encoded like a character.
+void append_utf16(std::string& text, std::u16string_view units) {
+    for (std::size_t i = 0; i < units.size(); ++i) {
+        unsigned point = units[i];
+        const unsigned next = i + 1 < units.size() ? units[i + 1] : 0U;
+        if ((point & 0xFC00U) == 0xD800U && (next & 0xFC00U) == 0xDC00U) {
+            point = 0x10000U + ((point & 0x3FFU) << 10U) + (next & 0x3FFU);
+            ++i;
+        }
+        constexpr std::array lead{0x00U, 0xC0U, 0xE0U, 0xF0U};
+        unsigned following = point < 0x80 ? 0 : point < 0x800 ? 1 : point < 0x10000 ? 2 : 3;
+        text += static_cast<char>(lead[following] | point >> (6 * following));
+        while (following-- > 0)
+            text += static_cast<char>(0x80U | (point >> (6 * following) & 0x3FU));
+    }
 }
 
 } // namespace

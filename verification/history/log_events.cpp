@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <algorithm>
-#include <charconv>
 #include <initializer_list>
 #include <vector>
 
@@ -18,13 +17,6 @@ using consistency::LogFunction;
 using consistency::LogOperation;
 using consistency::Position;
 
-const Form& member_of(const Form& map, std::string_view name) {
-    if (map.kind != Form::Kind::map) return missing;
-    for (const Form* key = map.first(); key != map.sibling(); key = key->sibling()->sibling())
-        if (name_of(*key) == name) return *key->sibling();
-    return missing;
-}
-
 // A misspelt field would change what the operation means.
 Result<void> require_members(const Event& event, std::initializer_list<std::string_view> names) {
     const Form& map = *event.value;
@@ -37,13 +29,11 @@ Result<void> require_members(const Event& event, std::initializer_list<std::stri
 }
 
 Result<Position> position_in(const Event& event, std::string_view name, const Form& form) {
-    Position position = 0;
-    const char* const end = form.text.data() + form.text.size();
-    const auto parsed = std::from_chars(form.text.data(), end, position);
-    if (parsed.ec != std::errc{} || parsed.ptr != end || position < consistency::position_min ||
-        position > consistency::position_max)
-        return bad_field(event, name, form, "an integer from -1 to 2^62");
-    return position;
+    const std::optional<Position> position = number_of<Position>(form);
+    if (position && *position >= consistency::position_min &&
+        *position <= consistency::position_max)
+        return *position;
+    return bad_field(event, name, form, "an integer from -1 to 2^62");
 }
 
 Result<void> take_position(const Event& event, std::string_view name, LogOperation& operation) {

@@ -20,10 +20,6 @@ namespace {
 
 constexpr std::string_view expected_columns = "expected PROCESS :TYPE :F VALUE";
 
-bool contains(std::string_view text, std::string_view part) {
-    return text.find(part) != std::string_view::npos;
-}
-
 bool is_digits(std::string_view word) {
     return !word.empty() && strings::trimmed(word, "0123456789").empty();
 }
@@ -41,7 +37,7 @@ bool ends_log_prefix(std::string_view word) {
 }
 
 bool begins_test(std::string_view line) {
-    return contains(line, "Running test") && contains(line, "jepsen.core");
+    return line.contains("Running test") && line.contains("jepsen.core");
 }
 
 struct Columns {
@@ -173,8 +169,7 @@ class LogReader {
             return {};
         }
         if (!columns) return read_message(line, offset);
-        const bool logged =
-            contains(columns->prefix, "jepsen.") || contains(columns->prefix, "INFO");
+        const bool logged = columns->prefix.contains("jepsen.") || columns->prefix.contains("INFO");
         if (analysis_line_ != 0) return read_repetition(*columns, logged);
         has_events_ = true;
         has_logged_events_ |= logged;
@@ -189,17 +184,17 @@ class LogReader {
         after_test_heading_ = !has_events_ && begins_test(line);
         if (!opens && !continues && !after_test_heading_) return in_test_map_ = false;
         const bool has_event = (columns && is_digits(columns->process)) ||
-                               (contains(line, ":process ") && !contains(line, ":nemesis") &&
+                               (line.contains(":process ") && !line.contains(":nemesis") &&
                                 resemblance_of(line) == Resemblance::fields);
         in_test_map_ = !has_event;
         return in_test_map_;
     }
 
     Result<void> read_message(std::string_view line, std::size_t offset) {
-        const bool heading = contains(line, "Linearizable prefix was");
-        const bool ends_run = contains(line, "jepsen.core") &&
-                              (contains(line, "Run complete") || contains(line, "Analyzing") ||
-                               contains(line, "Analysis complete") || begins_test(line));
+        const bool heading = line.contains("Linearizable prefix was");
+        const bool ends_run = line.contains("jepsen.core") &&
+                              (line.contains("Run complete") || line.contains("Analyzing") ||
+                               line.contains("Analysis complete") || begins_test(line));
         if (has_events_ && analysis_line_ == 0 && (heading || ends_run)) {
             analysis_line_ = line_;
             run_ = text_.substr(0, offset);

@@ -55,12 +55,6 @@ constexpr std::array<OtherFunction, 16> other_functions{{
     {"poll", "Kafka log"},
 }};
 
-bool has_field(const Form& map, std::string_view name) {
-    for (const Form* key = map.first(); key != map.sibling(); key = key->sibling()->sibling())
-        if (name_of(*key) == name) return true;
-    return false;
-}
-
 } // namespace
 
 const FunctionName* find_function(std::string_view name) {
@@ -74,10 +68,8 @@ bool is_operation_name(std::string_view name) {
 }
 
 std::string_view model_of_value(const Form& value) {
-    if (value.kind == Form::Kind::map) {
-        const bool moves = has_field(value, "from") && has_field(value, "to");
-        return moves && has_field(value, "amount") ? "bank" : "";
-    }
+    const auto has = [&](std::string_view name) { return &member_of(value, name) != &missing; };
+    if (has("from") && has("to") && has("amount")) return "bank";
     if (value.kind != Form::Kind::list) return {};
     std::string_view model;
     for (const Form* step = value.first(); step != value.sibling(); step = step->sibling()) {

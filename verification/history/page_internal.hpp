@@ -19,6 +19,10 @@ std::string html_table(const Table& table);
 /// `checked` is the verdict of the history. Uses the summary and the warnings of `analysis`.
 std::string verdict_box(std::string_view checked, const Analysis& analysis, const Run& run);
 
+/// Faults, leaders, latency and throughput on one time axis, as an <svg> element that uses the
+/// report's style sheet. Requires: history.timed
+std::string timeline_svg(const History& history, const Analysis& analysis, const Run& run);
+
 /// `body` is HTML. The timeline and the sections of `run` follow it. In an `outline`, the value of
 /// an operation is its name.
 std::string page(

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include <charconv>
 #include <utility>
 
 #include <promtact/base/text/format.hpp>
@@ -10,14 +9,6 @@
 #include "wording_internal.hpp"
 
 namespace promtact::history::detail {
-
-std::optional<std::uint64_t> number_of(const Form& form) {
-    std::uint64_t number = 0;
-    const char* const end = form.text.data() + form.text.size();
-    const auto parsed = std::from_chars(form.text.data(), end, number);
-    if (parsed.ec != std::errc{} || parsed.ptr != end) return std::nullopt;
-    return number;
-}
 
 Error bad_field(
     const Event& event, std::string_view name, const Form& found, std::string_view expected) {

@@ -4,6 +4,7 @@
 // What the readers of registers and of the other models share.
 #pragma once
 
+#include <charconv>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -16,7 +17,14 @@
 
 namespace promtact::history::detail {
 
-std::optional<std::uint64_t> number_of(const Form& form);
+template <class Number = std::uint64_t>
+std::optional<Number> number_of(const Form& form) {
+    Number number = 0;
+    const char* const end = form.text.data() + form.text.size();
+    const auto parsed = std::from_chars(form.text.data(), end, number);
+    if (parsed.ec != std::errc{} || parsed.ptr != end) return std::nullopt;
+    return number;
+}
 
 /// "LINE: NAME is FOUND; expected EXPECTED"
 Error bad_field(

@@ -9,7 +9,6 @@
 #include <promtact/base/text/format.hpp>
 #include <promtact/history/read.hpp>
 
-#include "encoding_internal.hpp"
 #include "errors_internal.hpp"
 #include "events_internal.hpp"
 #include "models_internal.hpp"
@@ -84,8 +83,8 @@ bool contradicts(const Form& value, const Operation& operation, const Spelling& 
 class Pairing {
   public:
     Pairing(std::string_view text, Format format, const ReadOptions& options)
-        : options_(options), format_(format), tuples_(has_key_tuples(text, format)),
-          model_(options.model), times_(options.order) {
+        : options_(options), tuples_(has_key_tuples(text, format)), model_(options.model),
+          times_(options.order) {
         // Growing the vector would double the peak memory.
         constexpr std::size_t reserved_max = 4'000'000;
         operations().reserve(std::min(text.size() / 64, reserved_max));
@@ -134,8 +133,6 @@ class Pairing {
         file_.history.model = model_.value_or(Model::cas_register);
         file_.history.nil_reads_match_any = options_.nil_reads_match_any.value_or(false);
         if (options_.initial != "nil") file_.history.initial = options_.initial;
-        file_.may_follow_knossos = (format_ == Format::edn || format_ == Format::json_array) &&
-                                   model_ == Model::cas_register && !keyed_ && !options_.initial;
         file_.options = options_;
         warn_about(unpaired_, "of type info without an invocation", file_.warnings);
         settle_unexplained_failures();
@@ -294,7 +291,6 @@ class Pairing {
     }
 
     const ReadOptions& options_;
-    Format format_;
     bool tuples_;
     std::optional<Model> model_;
     EventTimes times_;

@@ -10,7 +10,6 @@
 #include <promtact/lin/lanes.hpp>
 
 #include "page_internal.hpp"
-#include "timeline_internal.hpp"
 #include "wording_internal.hpp"
 
 namespace promtact::history {

@@ -10,7 +10,7 @@
 #include <promtact/base/text/format.hpp>
 #include <promtact/base/text/markup.hpp>
 
-#include "timeline_internal.hpp"
+#include "page_internal.hpp"
 #include "wording_internal.hpp"
 
 namespace promtact::history::detail {

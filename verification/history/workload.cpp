@@ -13,7 +13,6 @@
 #include <promtact/consistency/queue.hpp>
 #include <promtact/consistency/set.hpp>
 
-#include "encoding_internal.hpp"
 #include "wording_internal.hpp"
 #include "workload_internal.hpp"
 
@@ -198,8 +197,7 @@ void merge_report(Report part, const std::string& key, bool is_first, WorkloadRe
             continue;
         }
         same->count += anomaly.count;
-        same->affected.insert(
-            same->affected.end(), anomaly.affected.begin(), anomaly.affected.end());
+        same->affected.append_range(anomaly.affected);
     }
 }
 
@@ -253,15 +251,13 @@ Result<WorkloadReport> run_checker(WorkloadFile& file, const WorkloadPlan& plan)
 
 /// A level is decided only if both reports agree on it.
 void keep_common_levels(WorkloadReport& report, const WorkloadReport& other) {
-    const auto has = [](const auto& levels, consistency::Level one) {
-        return std::ranges::count(levels, one) > 0;
-    };
+    using std::ranges::contains;
     std::vector<consistency::Level> open = other.undecided;
-    open.insert(open.end(), other.ruled_out.begin(), other.ruled_out.end());
-    open.insert(open.end(), report.ruled_out.begin(), report.ruled_out.end());
-    std::erase_if(report.ruled_out, [&](auto one) { return !has(other.ruled_out, one); });
+    open.append_range(other.ruled_out);
+    open.append_range(report.ruled_out);
+    std::erase_if(report.ruled_out, [&](auto one) { return !contains(other.ruled_out, one); });
     for (const consistency::Level one : open) {
-        if (!has(report.ruled_out, one) && !has(report.undecided, one))
+        if (!contains(report.ruled_out, one) && !contains(report.undecided, one))
             report.undecided.push_back(one);
     }
 }

@@ -3,7 +3,6 @@
 //
 // Pairs the events of sets, counters, queues, banks, logs and transactions into operations.
 #include <algorithm>
-#include <charconv>
 #include <limits>
 #include <unordered_map>
 #include <unordered_set>
@@ -13,7 +12,6 @@
 #include <promtact/base/text/format.hpp>
 #include <promtact/cli/word.hpp>
 
-#include "encoding_internal.hpp"
 #include "models_internal.hpp"
 #include "pairing_internal.hpp"
 #include "times_internal.hpp"
@@ -29,14 +27,6 @@ bool is_nil(const Form& form) {
 
 bool is_sequence(const Form& form) {
     return form.kind == Form::Kind::list || form.kind == Form::Kind::set;
-}
-
-std::optional<std::int64_t> integer_of(const Form& form) {
-    std::int64_t number = 0;
-    const char* const end = form.text.data() + form.text.size();
-    const auto parsed = std::from_chars(form.text.data(), end, number);
-    if (parsed.ec != std::errc{} || parsed.ptr != end) return std::nullopt;
-    return number;
 }
 
 std::optional<Verb> verb_named(std::string_view name) {
@@ -308,7 +298,7 @@ class WorkloadReader {
             const std::string_view name = name_of(*std::exchange(item, item->sibling()));
             if (name == "from") from = file_.values.number(*item);
             if (name == "to") to = file_.values.number(*item);
-            if (name == "amount") amount = integer_of(*item);
+            if (name == "amount") amount = number_of<std::int64_t>(*item);
         }
         if (!from || !to || !amount) return std::nullopt;
         return consistency::Transfer{*from, *to, *amount};
@@ -321,7 +311,7 @@ class WorkloadReader {
     Result<Value> argument_of(const Event& event) {
         if (is_nil(*event.value)) return bad_field(event, "value", *event.value, "the argument");
         if (file_.workload != Workload::counter) return file_.values.number(*event.value);
-        const auto amount = integer_of(*event.value);
+        const auto amount = number_of<std::int64_t>(*event.value);
         if (!amount) return bad_field(event, "value", *event.value, "a 64-bit integer");
         return *amount;
     }
@@ -413,7 +403,7 @@ class WorkloadReader {
         for (const Form* item = value.first(); item != value.sibling(); item = item->sibling()) {
             auto account = static_cast<Value>(balances.size());
             if (is_map) account = file_.values.number(*std::exchange(item, item->sibling()));
-            balances.push_back({account, integer_of(*item)});
+            balances.push_back({account, number_of<std::int64_t>(*item)});
             if (!balances.back().amount && !is_nil(*item))
                 return bad_field(event, "a balance", *item, "a 64-bit integer");
         }

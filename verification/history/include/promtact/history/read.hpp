@@ -49,8 +49,6 @@ struct Interval {
 struct HistoryFile {
     History history{};
     std::vector<FaultWindow> faults{}; // from the events of the nemesis
-    /// The file is in Knossos' format, and the options say nothing about the initial value.
-    bool may_follow_knossos = false;
     std::string name{};
     ReadOptions options{};
     std::vector<std::string> warnings{}; // about what was skipped
