@@ -171,11 +171,12 @@ void Driver::stop_waiting(Worker& worker) {
 }
 
 Result<void> Driver::work(Worker& worker) {
-    if (generator_) return work_on_calls(worker);
     for (std::size_t turn = 0; turn < worker.connections.size(); ++turn) {
         take_turn(worker, turn);
-        const Result<void> first = retry_until_answered(worker, {.key = "k0"});
+        const Result<void> first =
+            generator_ ? warm_up_calls(worker) : retry_until_answered(worker, {.key = "k0"});
         worker.operations.clear();
+        worker.calls.clear();
         PROMTACT_TRY(first);
         if (const auto& value = worker.last_seen["k0"]; value && !is_trial_value(*value)) {
             return Error{
@@ -192,7 +193,10 @@ Result<void> Driver::work(Worker& worker) {
         stop_waiting(worker);
         return {};
     }
+    // A node that has just recovered may keep its old entries and drop every new one.
+    if (log_) PROMTACT_TRY(update_through_each_node(worker));
     PROMTACT_TRY(read_back_until_complete(worker));
+    if (generator_ && generator_->spec().type == Type::lock) PROMTACT_TRY(contest_locks(worker));
     return prove_recovery(worker);
 }
 

@@ -192,26 +192,4 @@ Result<void> Driver::read_back_calls(Worker& worker) {
     return {};
 }
 
-Result<void> Driver::work_on_calls(Worker& worker) {
-    for (std::size_t turn = 0; turn < worker.connections.size(); ++turn) {
-        take_turn(worker, turn);
-        const Result<void> ready = warm_up_calls(worker);
-        worker.calls.clear();
-        PROMTACT_TRY(ready);
-    }
-    stop_waiting(worker);
-    while (phase_ == Phase::warming_up)
-        sleep(Phase::warming_up, call_pause_ns);
-    PROMTACT_TRY(load(worker));
-    if (!reads_back_) {
-        stop_waiting(worker);
-        return {};
-    }
-    // A node that has just recovered may keep its old entries and drop every new one.
-    if (log_) PROMTACT_TRY(update_through_each_node(worker));
-    PROMTACT_TRY(read_back_until_complete(worker));
-    if (generator_->spec().type == Type::lock) PROMTACT_TRY(contest_locks(worker));
-    return prove_recovery(worker);
-}
-
 } // namespace promtact::workload

@@ -226,7 +226,6 @@ class Driver {
     void record_trial_write(Worker& worker, const std::string& key, const std::string& value);
 
     // In driver_calls.cpp.
-    Result<void> work_on_calls(Worker& worker);
     Result<void> warm_up_calls(Worker& worker);
     Result<std::uint64_t> perform_next_call(Worker& worker);
     Result<void> read_back_calls(Worker& worker);
