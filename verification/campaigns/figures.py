@@ -5,6 +5,7 @@ printed as measurements for `promtact evidence run`."""
 
 import argparse
 import json
+import resource
 import subprocess
 import sys
 from dataclasses import dataclass
@@ -58,6 +59,11 @@ def output_of(*command, exits=(0,)):
     if done.returncode not in exits:
         sys.exit(f"{Path(sys.argv[0]).stem}: {' '.join(command)}: exit {done.returncode}")
     return done.stdout
+
+
+def processor_time():
+    used = resource.getrusage(resource.RUSAGE_CHILDREN)
+    return used.ru_utime + used.ru_stime
 
 
 def benchmark_medians(program, runs, *more):

@@ -11,13 +11,13 @@ build is not there. The machine should rest meanwhile.
 """
 
 import json
-import resource
 import statistics
 import sys
 import tempfile
 from pathlib import Path
 
-from figures import RATE, Figure, arguments_of, benchmark_medians, need, output_of, report
+from figures import (RATE, Figure, arguments_of, benchmark_medians, need, output_of, processor_time,
+                     report)
 from raft_seeds import FAULTS, PROMTACT, SHORT, scenario
 
 BENCH = "build/release/raft/raft_bench"
@@ -47,11 +47,6 @@ def core_figures(runs):
     return figures
 
 
-def processor_time():
-    used = resource.getrusage(resource.RUSAGE_CHILDREN)
-    return used.ru_utime + used.ru_stime
-
-
 def sweep_figures(folder, name, run_of, arguments, *faults, asked=False):
     """Deliveries a second and seeds an hour on one core."""
     path = Path(folder) / f"{name}.json"
@@ -72,19 +67,15 @@ def sweep_figures(folder, name, run_of, arguments, *faults, asked=False):
                    least=2e6 if asked else 0)]
 
 
-def measured(arguments):
+def main():
+    arguments = arguments_of(__doc__, seeds=2000)
+    need(BENCH, PROMTACT)
     with tempfile.TemporaryDirectory(prefix="promtact-raft-figures.") as folder:
         sweeps = sweep_figures(folder, "steady", STEADY, arguments, asked=True)
         for store in ("model", "wal"):
             sweeps += sweep_figures(folder, f"campaign_{store}", scenario("five", SHORT, store),
                                     arguments, "--faults", FAULTS)
-    return [*core_figures(arguments.runs), *sweeps]
-
-
-def main():
-    arguments = arguments_of(__doc__, seeds=2000)
-    need(BENCH, PROMTACT)
-    return report(measured(arguments))
+    return report([*core_figures(arguments.runs), *sweeps])
 
 
 if __name__ == "__main__":

@@ -11,10 +11,9 @@ that has no limit of time.
 
 import argparse
 import json
-import resource
 import sys
 
-from figures import Figure, need, output_of, report
+from figures import Figure, need, output_of, processor_time, report
 from raft_seeds import PROMTACT
 
 SCENARIO = "examples/scenarios/raft-quiet.json"
@@ -28,12 +27,11 @@ SPACES = (  # terms, commands in a log, restarts, seconds
 
 
 def explore(terms, log, crashes, seconds):
-    begin = resource.getrusage(resource.RUSAGE_CHILDREN)
+    begin = processor_time()
     found = json.loads(output_of(
         PROMTACT, "sweep", "-c", SCENARIO, "--strategy", "exhaustive", "--json", "--bounds",
         f"nodes=3,states={STATES},terms={terms},log={log},crashes={crashes}", exits=(0, 1, 5)))
-    end = resource.getrusage(resource.RUSAGE_CHILDREN)
-    used = end.ru_utime + end.ru_stime - begin.ru_utime - begin.ru_stime
+    used = processor_time() - begin
     name = f"terms_{terms}_log_{log}_restarts_{crashes}"
     if found["verdict"] != "pass":
         print(f"{name}: {found['verdict']}: {found['text']}")

@@ -17,9 +17,9 @@ import statistics
 import subprocess
 import sys
 from dataclasses import dataclass
-from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[2]
+from figures import ROOT, processor_time
+
 MUTANTS = "build/release/examples/paxos/paxos_mutants"
 STRATEGIES = ("random", "swarm", "pct", "exhaustive")
 FACTOR = 2
@@ -58,11 +58,6 @@ def command(strategy, mutant, scenario, start):
             "--twin-every", "0", "--faults", FAULTS]
 
 
-def processor_ns():
-    used = resource.getrusage(resource.RUSAGE_CHILDREN)
-    return int((used.ru_utime + used.ru_stime) * 1e9)
-
-
 def is_found(done):
     """A broken property; a worker that reached its limit is a failure without one."""
     if done.returncode != 1:
@@ -76,7 +71,7 @@ def measure(strategy, mutant, scenario, starts, limit_s):
     times = []
     found = 0
     for number in range(starts):
-        before = processor_ns()
+        before = processor_time()
         done = subprocess.run(
             command(strategy, mutant, scenario, 1 + number * 1_000_003), cwd=ROOT,
             stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, check=False,
@@ -85,7 +80,7 @@ def measure(strategy, mutant, scenario, starts, limit_s):
             sys.exit(f"strategies: {' '.join(done.args)}: exit {done.returncode}")
         if is_found(done):
             found += 1
-            times.append(processor_ns() - before)
+            times.append(int((processor_time() - before) * 1e9))
         else:
             times.append(limit_s * 1_000_000_000)
     return Cell(tuple(times), found)

@@ -33,10 +33,7 @@ std::string entry_json(const raft::Entry& entry) {
 }
 
 std::string entries_field(const raft::Entries& entries) {
-    std::vector<std::string> items;
-    for (const raft::Entry& entry : entries)
-        items.push_back(entry_json(entry));
-    return format_text(R"(,"entries":[{}])", strings::joined(items, ","));
+    return format_text(R"(,"entries":[{}])", strings::joined(entries, ",", entry_json));
 }
 
 std::string state_fields(const raft::Core& core) {
