@@ -31,7 +31,7 @@ promtact_library(chaos UNIT verification/chaos
     records/request_command.cpp records/titles.cpp records/violations.cpp run.cpp run/checks.cpp
     run/cluster_control.cpp run/conclusion.cpp run/contact.cpp run/hosted_workload.cpp run/live_run.cpp
     run/log_watch.cpp run/loopback.cpp run/monitor.cpp run/workload.cpp tracing/call_holder.cpp tracing/call_traps.cpp
-    tracing/file_call.cpp tracing/tracers.cpp tracing/wall_clock.cpp user/invoker.cpp user/test_process.cpp
+    tracing/file_call.cpp tracing/tracers.cpp user/invoker.cpp user/test_process.cpp
     verdict/actions_report.cpp verdict/causes.cpp verdict/coverage.cpp verdict/decide.cpp verdict/findings.cpp
     verdict/headline.cpp verdict/report.cpp verdict/symptoms.cpp "${CMAKE_CURRENT_BINARY_DIR}/client_files.cpp"
   DEPENDS promtact::base promtact::history promtact::netns promtact::sandbox promtact::trace promtact::workload

@@ -410,7 +410,7 @@ void Nemesis::move_clocks(Entry& entry) {
     const bool implied = entry.id >= Network::background_id;
     const Fault& fault = entry.report.fault;
     for (const NodeId node : fault.a) {
-        WallClock& clock = nodes_[node.value()].clock();
+        Tracers& clock = nodes_[node.value()].clock();
         if (!implied) clock.jump(std::get<ClockParams>(fault.params).jump_ns);
         entry.reads_before[node.value()] = implied ? 0 : clock.reads();
     }
@@ -419,7 +419,7 @@ void Nemesis::move_clocks(Entry& entry) {
 // The fault has fired only if it has reached each of its nodes.
 void Nemesis::count_clock_reads(const Entry& entry, FaultReport& report) const {
     for (const auto& [node, before] : entry.reads_before) {
-        const WallClock& clock = nodes_[node].clock();
+        const Tracers& clock = nodes_[node].clock();
         report.fired += clock.reads() - before;
         std::string_view why;
         if (clock.reads() == before) why = "did not read the clock";

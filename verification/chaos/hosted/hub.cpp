@@ -16,7 +16,7 @@
 #include "hub_internal.hpp"
 #include "plan/hosted_plan_internal.hpp"
 #include "records/violations_internal.hpp"
-#include "tracing/wall_clock_internal.hpp"
+#include "tracing/tracers_internal.hpp"
 
 namespace promtact::chaos::hosted {
 namespace {

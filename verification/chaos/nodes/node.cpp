@@ -37,7 +37,7 @@ void Node::Service::enter(Stage next) {
 Node::Node(Site& site, std::uint32_t id)
     : site_(site), plan_(site.plan), id_(id), settings_(settings_of(plan_.cluster, id)),
       state_(starts_late(plan_.cluster, id) ? State::stopped : State::serving) {
-    if (needs_own_clock(plan_, id)) clock_.emplace().jump(settings_.clock_offset_ns.value_or(0));
+    if (tracers_.shifts()) tracers_.jump(settings_.clock_offset_ns.value_or(0));
     const std::string number = std::to_string(id);
     services_.push_back({std::string(main_process), "node " + number, number});
     for (const auto& [name, sidecar] : settings_.sidecars)
@@ -314,9 +314,8 @@ std::optional<DescribedExit> Node::unexpected_exit() {
 }
 
 void Node::report_tracing(Tracing& tracing) const {
-    const Tracers& tracers = clock_ ? *clock_ : tracers_;
-    tracing.changed_call |= tracers.changed_call();
-    if (clock_) tracing.only_observed = false;
+    tracing.changed_call |= tracers_.changed_call();
+    if (tracers_.shifts()) tracing.only_observed = false;
 }
 
 bool Node::sees_workers() const {

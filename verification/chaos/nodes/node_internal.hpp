@@ -22,7 +22,7 @@
 #include "log_pipes_internal.hpp"
 #include "readiness_internal.hpp"
 #include "records/exits_internal.hpp"
-#include "tracing/wall_clock_internal.hpp"
+#include "tracing/tracers_internal.hpp"
 #include "worker_watch_internal.hpp"
 
 namespace promtact::chaos {
@@ -96,7 +96,7 @@ class Node {
     OutsideFiles& outside() { return outside_; }
     DiskUsers& disk_users() { return users_; }
     /// Requires: needs_own_clock() holds for the node
-    WallClock& clock() { return *clock_; }
+    Tracers& clock() { return tracers_; }
     /// Adds what the node's tracers have seen.
     void report_tracing(Tracing& tracing) const;
     /// Whether the host reports the crashes of the processes that its servers start.
@@ -297,8 +297,7 @@ class Node {
     std::unique_ptr<NodeDisk> disk_{};
     DiskUsers users_{};
     std::optional<sandbox::Machine> machine_{};
-    std::optional<WallClock> clock_{}; // before the processes, which it must outlive
-    Tracers tracers_{};                // likewise; of a node without a clock
+    Tracers tracers_{needs_own_clock(plan_, id_)}; // before the processes, which it must outlive
     NodePlaces places_{};
     std::deque<Service> services_{}; // the server comes first
     Steps init_{};

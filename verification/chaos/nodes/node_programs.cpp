@@ -114,10 +114,9 @@ Node::start_sandbox(process::Options options, const std::function<int()>& inside
     const netns::Namespace& where = site_.fabric.host(id_);
     const CpuLimits::Lifted unthrottled(site_.cpu, id_);
     CallTraps* traps = site_.traps.stops(id_) == CallTraps::Stops::none ? nullptr : &site_.traps;
-    if (!clock_ && traps == nullptr)
+    if (!tracers_.shifts() && traps == nullptr)
         return sandbox::Sandbox::start(where, std::move(options), -1, inside);
-    Tracers& tracers = clock_ ? *clock_ : tracers_;
-    return tracers.start(where, std::move(options), inside, traps, places_);
+    return tracers_.start(where, std::move(options), inside, traps, places_);
 }
 
 Result<sandbox::Sandbox>
@@ -160,7 +159,7 @@ Node::launch(const Service& service, const Command& words, const std::string& lo
         }
     }
     // LeakSanitizer makes a traced program fail as it exits.
-    const bool traced = clock_ || site_.traps.stops(id_) != CallTraps::Stops::none;
+    const bool traced = tracers_.shifts() || site_.traps.stops(id_) != CallTraps::Stops::none;
     if (traced && !environment.contains("LSAN_OPTIONS"))
         options.environment.emplace_back("LSAN_OPTIONS=detect_leaks=0");
     PROMTACT_TRY_ASSIGN(const UniqueFd output, site_.log_pipes.open(options.log));

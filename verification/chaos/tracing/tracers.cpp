@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
+#include <algorithm>
 #include <array>
 #include <cerrno>
 #include <chrono>
@@ -13,6 +14,7 @@
 #include <promtact/trace/ignored_signals.hpp>
 
 #include "call_holder_internal.hpp"
+#include "plan/roles_internal.hpp"
 #include "tracers_internal.hpp"
 
 namespace promtact::chaos {
@@ -59,6 +61,19 @@ int request_tracing(int channel) {
 }
 
 } // namespace
+
+bool needs_own_clock(const Plan& plan, std::uint32_t node) {
+    return std::ranges::any_of(plan.faults, [&](const auto& entry) {
+        const Fault& fault = entry.second;
+        return fault.kind == FaultKind::clock && may_select(plan.cluster, fault.a, node);
+    });
+}
+
+Result<void> check_clock_support(const Plan& plan, const netns::Namespace& where) {
+    const auto is_clock = [](const auto& entry) { return entry.second.kind == FaultKind::clock; };
+    if (std::ranges::none_of(plan.faults, is_clock)) return {};
+    return Tracers(true).check_host(where, "clock faults");
+}
 
 Tracers::~Tracers() {
     for (Tracer& tracer : tracers_)

@@ -19,12 +19,18 @@
 
 namespace promtact::chaos {
 
+/// Whether a clock fault of the plan can fall on the node.
+bool needs_own_clock(const Plan& plan, std::uint32_t node);
+/// Errors, if the plan has clock faults: unsupported except on x86-64 and arm64; denied if
+/// the host forbids ptrace or seccomp
+Result<void> check_clock_support(const Plan& plan, const netns::Namespace& where);
+
 /// Used by one thread, apart from its own.
 /// Lifetime: every sandbox that it has started must have been killed before it is destroyed.
 class Tracers {
   public:
-    /// The programs keep the host's clock.
-    Tracers() = default;
+    /// With `shifts`, the programs read a wall clock of their own instead of the host's.
+    explicit Tracers(bool shifts = false) : shifts_(shifts) {}
     Tracers(const Tracers&) = delete;
     Tracers& operator=(const Tracers&) = delete;
     ~Tracers();
@@ -40,11 +46,15 @@ class Tracers {
     /// See IgnoredSignals.
     [[nodiscard]] bool changed_call() const { return changed_call_; }
 
-  protected:
-    explicit Tracers(bool shifts) : shifts_(shifts) {}
-    /// Steps the wall clock, and moves the deadlines of waits and timers.
+    [[nodiscard]] bool shifts() const { return shifts_; }
+    /// Steps the wall clock, and moves the deadlines of waits and timers. Requires: shifts()
     void jump(std::int64_t ns);
-    [[nodiscard]] const process::TracedClock& state() const { return state_; }
+    /// How often a process has read the clock.
+    [[nodiscard]] std::uint64_t reads() const noexcept { return state_.reads; }
+    /// Whether a process may have used the host's clock, as a 32-bit program does.
+    [[nodiscard]] bool missed() const noexcept { return state_.missed; }
+    /// Whether a jump has left a timer at its old deadline.
+    [[nodiscard]] bool timer_missed() const noexcept { return state_.timer_missed; }
 
   private:
     struct Tracer {
@@ -52,7 +62,7 @@ class Tracers {
         std::atomic<std::int64_t> followed_ns = 0;
         std::thread thread{};
     };
-    bool shifts_ = false;
+    bool shifts_;
     std::atomic<bool> changed_call_ = false;
     process::TracedClock state_{.before_signal = crash_model::restart_watched_call};
     std::list<Tracer> tracers_{}; // one for each sandbox
