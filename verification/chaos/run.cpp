@@ -145,14 +145,10 @@ Result<Report> run_until_started(const Plan& plan, const RunOptions& options, Ph
 
 Result<Report> run(const Plan& plan, const RunOptions& options) {
     PhaseClock clock;
-    if (!plan.cluster.has_client() && options.command.empty()) {
-        return Error{
-            Errc::invalid_argument, 0, "the cluster needs a \"client\", or a command after --"};
-    }
-    if ((plan.cluster.loopback || !plan.connection_faults.empty()) && options.command.empty()) {
-        return Error{
-            Errc::invalid_argument, 0, "faults on a test's connections need a test after --"};
-    }
+    if (!plan.cluster.has_client() && options.command.empty())
+        return misuse("the cluster needs a \"client\", or a command after --");
+    if ((plan.cluster.loopback || !plan.connection_faults.empty()) && options.command.empty())
+        return misuse("faults on a test's connections need a test after --");
     if (const Result<void> found = check_programs(plan, options); !found) {
         if (plan.cluster.install.empty()) return found.error();
         const std::string hint = "; to install it, run: " + plan.cluster.install;

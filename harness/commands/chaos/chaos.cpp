@@ -340,13 +340,14 @@ int ask_to_confirm(const Job& job) {
 // Decides whether the command after -- is the program of the nodes.
 Result<void>
 add_program(Job& job, bool node_program, const std::string& maelstrom, const std::string& level) {
-    const auto bad = [](const char* cause) { return Error{Errc::invalid_argument, 0, cause}; };
     const bool stated = node_program || !maelstrom.empty();
     if (node_program && !maelstrom.empty())
-        return bad("--node-program and --maelstrom exclude each other");
-    if (maelstrom.empty() && !level.empty()) return bad("--consistency needs --maelstrom");
-    if (stated && job.run.command.empty()) return bad("the program must follow --");
-    if (node_program && job.config.empty()) return bad("--node-program needs a scenario (-c FILE)");
+        return chaos::misuse("--node-program and --maelstrom exclude each other");
+    if (maelstrom.empty() && !level.empty())
+        return chaos::misuse("--consistency needs --maelstrom");
+    if (stated && job.run.command.empty()) return chaos::misuse("the program must follow --");
+    if (node_program && job.config.empty())
+        return chaos::misuse("--node-program needs a scenario (-c FILE)");
     if (job.run.command.empty()) return {};
     const std::string text = read_text_file(job.config, scenario_bytes_max).value_or("");
     if (!stated && !chaos::wants_program(text, job.search.has_value())) return {};
@@ -369,37 +370,33 @@ Result<void> add_loopback(Job& job, const ChaosLink& link, const FlagSet& flags)
     return {};
 }
 
-Result<void> add_search(Job& job, const ChaosSearchFlags& search, bool out_given) {
-    if (!job.search) return {};
+void add_search(Job& job, const ChaosSearchFlags& search, bool out_given) {
     std::string out = out_given ? job.run.out.string() : "chaos-search";
     while (out.size() > 1 && out.ends_with('/'))
         out.pop_back();
     job.run.out = search.path_for(out, *job.search);
     job.reports.junit = search.path_for(job.reports.junit, *job.search);
     job.reports.html = search.path_for(job.reports.html, *job.search);
-    return {};
 }
 
 // What a link and a scenario each do not take.
 Result<void> check_flags(const Job& job, const FlagSet& flags) {
-    const auto bad = [](std::string cause) {
-        return Error{Errc::invalid_argument, 0, std::move(cause)};
-    };
     const auto link_flag = flags.given_besides(
         {"c",           "config",       "out",          "seed",        "json",         "junit",
          "html",        "yes-really",   "faults",       "runs",        "duration",     "weights",
          "shard",       "shrink-time",  "reruns",       "save",        "search",       "jobs",
          "no-feedback", "maelstrom",    "node-program", "consistency", "accept",       "keep-going",
          "longest-run", "no-checklist", "sudo",         "schedule",    "save-schedule"});
-    if (!job.config.empty() && job.loopback.empty() && link_flag)
-        return bad(*link_flag + " cannot be combined with a scenario; add a fault to the file");
-    if (job.config.empty() && (job.json || flags.given("out")))
-        return bad("--out and --json need a scenario (-c FILE)");
-    if (job.config.empty() && !job.schedule.empty())
-        return bad("--schedule needs a scenario (-c FILE)");
-    if (job.config.empty() && flags.given("junit"))
-        return bad("--junit needs a scenario (-c FILE)");
-    if (job.config.empty() && flags.given("html")) return bad("--html needs a scenario (-c FILE)");
+    if (!job.config.empty() && job.loopback.empty() && link_flag) {
+        return chaos::misuse(
+            *link_flag + " cannot be combined with a scenario; add a fault to the file");
+    }
+    if (!job.config.empty()) return {};
+    if (job.json || flags.given("out"))
+        return chaos::misuse("--out and --json need a scenario (-c FILE)");
+    if (!job.schedule.empty()) return chaos::misuse("--schedule needs a scenario (-c FILE)");
+    if (flags.given("junit")) return chaos::misuse("--junit needs a scenario (-c FILE)");
+    if (flags.given("html")) return chaos::misuse("--html needs a scenario (-c FILE)");
     return {};
 }
 
@@ -521,7 +518,7 @@ int run(std::span<const std::string> arguments, const chaos::Invoker* invoker) {
         PROMTACT_TRY_ASSIGN(job.search, search.options());
         PROMTACT_TRY(add_program(job, node_program, maelstrom, level));
         PROMTACT_TRY(add_loopback(job, link, flags));
-        PROMTACT_TRY(add_search(job, search, flags.given("out")));
+        if (job.search) add_search(job, search, flags.given("out"));
         return check_flags(job, flags);
     }();
     if (!added) return report_error(added.error());

@@ -9,15 +9,6 @@
 
 namespace promtact::harness {
 
-ChaosProgress::~ChaosProgress() {
-    {
-        const std::lock_guard lock(mutex_);
-        done_ = true;
-    }
-    finished_.notify_one();
-    thread_.join();
-}
-
 void ChaosProgress::print(const std::string& line) {
     const std::lock_guard lock(mutex_);
     print_lines(stderr, line);
@@ -30,10 +21,11 @@ void ChaosProgress::note(std::uint64_t run, const std::string& line) {
     if (line.empty()) latest_.erase(run);
 }
 
-void ChaosProgress::fill_silences() {
+void ChaosProgress::fill_silences(const std::stop_token& stop) {
     constexpr std::chrono::seconds silence_max(8);
     std::unique_lock lock(mutex_);
-    while (!finished_.wait_until(lock, printed_ + silence_max, [this] { return done_; })) {
+    const auto done = [&stop] { return stop.stop_requested(); };
+    while (!finished_.wait_until(lock, stop, printed_ + silence_max, done)) {
         if (Clock::now() < printed_ + silence_max) continue;
         printed_ = Clock::now();
         const auto seconds = (printed_ - began_) / std::chrono::seconds(1);

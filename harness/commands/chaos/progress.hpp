@@ -16,26 +16,20 @@ namespace promtact::harness {
 /// Any thread may use it.
 class ChaosProgress {
   public:
-    ChaosProgress() = default;
-    ChaosProgress(const ChaosProgress&) = delete;
-    ChaosProgress& operator=(const ChaosProgress&) = delete;
-    ~ChaosProgress();
-
     void print(const std::string& line);
     /// What a run of a search has last done, for the lines in a silence. Empty: it has ended.
     void note(std::uint64_t run, const std::string& line);
 
   private:
     using Clock = std::chrono::steady_clock;
-    void fill_silences();
+    void fill_silences(const std::stop_token& stop);
 
     const Clock::time_point began_ = Clock::now();
-    std::mutex mutex_; // guards printed_, done_, latest_ and the output
-    std::condition_variable finished_;
+    std::mutex mutex_; // guards printed_, latest_ and the output
+    std::condition_variable_any finished_;
     Clock::time_point printed_ = began_;
-    bool done_ = false;
     std::map<std::uint64_t, std::string> latest_{};
-    std::thread thread_{&ChaosProgress::fill_silences, this};
+    std::jthread thread_{[this](const std::stop_token& stop) { fill_silences(stop); }};
 };
 
 } // namespace promtact::harness

@@ -42,33 +42,31 @@ ChaosSearchFlags::ChaosSearchFlags(FlagSet& flags) : flags_(flags) {
 }
 
 Result<std::optional<chaos::SearchOptions>> ChaosSearchFlags::options() const {
-    const auto bad = [](const std::string& cause) {
-        return Error{Errc::invalid_argument, 0, cause};
-    };
     const std::uint64_t faults = search_ && !flags_.given("faults") ? 20 : faults_;
     if (!kinds_.empty() && faults == 0)
-        return bad("--weights needs --faults, the number of random faults per run");
+        return chaos::misuse("--weights needs --faults, the number of random faults per run");
     if (!search_ && !flags_.given("faults") && !flags_.given("runs") && time_.empty()) {
         for (const std::string name :
              {"shard", "shrink-time", "reruns", "save", "jobs", "no-feedback", "accept",
               "keep-going", "longest-run", "no-checklist", "save-schedule"}) {
             if (flags_.given(name)) {
-                return bad(
+                return chaos::misuse(
                     "--" + name + " needs a search: --search, --faults, --runs or --duration");
             }
         }
         return std::optional<chaos::SearchOptions>{};
     }
     if (flags_.given("runs") && !time_.empty())
-        return bad("--runs and --duration exclude each other");
+        return chaos::misuse("--runs and --duration exclude each other");
     const std::string usual_time = search_ && !flags_.given("runs") ? "10m" : "0";
     const auto time = parse_duration(time_.empty() ? usual_time : time_);
-    if (!time) return bad("--duration: " + time.error().context);
-    if (!time_.empty() && time->count() == 0) return bad("--duration is 0: nothing would be run");
+    if (!time) return chaos::misuse("--duration: " + time.error().context);
+    if (!time_.empty() && time->count() == 0)
+        return chaos::misuse("--duration is 0: nothing would be run");
     const auto shrink_time = parse_duration(shrink_time_);
-    if (!shrink_time) return bad("--shrink-time: " + shrink_time.error().context);
+    if (!shrink_time) return chaos::misuse("--shrink-time: " + shrink_time.error().context);
     auto longest_run = parse_duration(longest_run_.empty() ? "0" : longest_run_);
-    if (!longest_run) return bad("--longest-run: " + longest_run.error().context);
+    if (!longest_run) return chaos::misuse("--longest-run: " + longest_run.error().context);
     if (!longest_run_.empty() && longest_run->count() == 0) ++*longest_run; // not the default
     PROMTACT_TRY_ASSIGN(const sim::Shard shard, sim::parse_shard(shard_));
     chaos::SearchOptions options{

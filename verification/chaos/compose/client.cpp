@@ -161,9 +161,8 @@ Result<void> mark_servers(Project& project, const std::string& name, const Conve
             !service.job && runs(service, known.programs) && !is_sentinel(service);
     }
     if (std::ranges::any_of(project.services, &Service::has_clients)) return {};
-    return Error{
-        Errc::invalid_argument, 0,
-        "no service is known to run " + name + "; name each server with --client-service"};
+    return chaos::misuse(
+        "no service is known to run " + name + "; name each server with --client-service");
 }
 
 // The runner looks for one leader in each role. Returns whether the servers now are exactly one.

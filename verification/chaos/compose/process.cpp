@@ -168,8 +168,7 @@ Result<std::set<std::string>> add_images(Project& project) {
         put(service.fields, "root", json_of(root));
     }
     if (unused.empty()) return archived;
-    return Error{
-        Errc::invalid_argument, 0, "no service or image is named \"" + unused.begin()->first + '"'};
+    return chaos::misuse("no service or image is named \"" + unused.begin()->first + '"');
 }
 
 void add_process(Service& service) {

@@ -4,6 +4,8 @@
 // A Compose project on its way to a scenario. Each step adds fields to the services.
 #pragma once
 
+#include <promtact/chaos/plan.hpp>
+
 #include "chaos/plan/json_tree_internal.hpp"
 #include "setting_internal.hpp"
 

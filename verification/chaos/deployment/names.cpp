@@ -54,12 +54,6 @@ std::string foreign_hosts(const Zone& zone) {
     return text;
 }
 
-std::set<std::uint32_t> hosts_behind(const Zone& zone, const std::string& name) {
-    if (zone.pointers.contains(name)) return {zone.pointers.at(name)};
-    const auto found = zone.hosts.find(name);
-    return found == zone.hosts.end() ? std::set<std::uint32_t>{} : found->second;
-}
-
 std::string name_switch_with_dns() {
     std::istringstream lines(read_text_file("/etc/nsswitch.conf", Bytes{1U << 20}).value_or(""));
     std::string text = "hosts: files dns\n";
@@ -176,7 +170,7 @@ void NameServer::respond(const Request& request) {
         if (!fault.names.empty() && std::ranges::count(fault.names, query.name) == 0) continue;
         if (fault.mode == DnsMode::missing && !zone_.has(query.name)) continue;
         ++fired_[id];
-        for (const std::uint32_t host : hosts_behind(zone_, query.name))
+        for (const std::uint32_t host : zone_.hosts_of(query.name))
             cut_[id].emplace(request.host, host);
         if (worst == nullptr || fault.mode > worst->fault.mode) worst = &one;
     }

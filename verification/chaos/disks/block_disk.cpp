@@ -3,7 +3,6 @@
 //
 // A real file system on a modelled block device.
 #include <algorithm>
-#include <cctype>
 
 #include <fcntl.h>
 #include <sys/stat.h>
@@ -14,6 +13,7 @@
 #include <promtact/base/error_text.hpp>
 
 #include "node_disk_internal.hpp"
+#include "plan/zone_internal.hpp"
 #include "records/output_internal.hpp"
 
 namespace promtact::chaos {
@@ -75,7 +75,6 @@ class BlockDisk final : public NodeDisk {
     void power_off() override { volume_.power_off(); }
     void release() override { volume_.release(); }
     Result<void> power_on(std::optional<std::uint32_t> id) override;
-    std::uint64_t syncs() const override { return volume_.counters().flushes; }
     std::uint64_t writes() const override { return volume_.counters().writes; }
     std::uint64_t unflushed_bytes() const override { return volume_.counters().unflushed_bytes; }
     void hold_next_sync() override { volume_.hold_next_flush(); }
@@ -343,8 +342,7 @@ bool BlockDisk::ran_out_of_space() {
         ::pread(log.get(), text.data(), text.size(), static_cast<off_t>(log_checked_));
     text.resize(got > 0 ? static_cast<std::size_t>(got) : 0);
     log_checked_ += text.size() - std::min(text.size(), overlap);
-    for (char& letter : text)
-        letter = static_cast<char>(std::tolower(static_cast<unsigned char>(letter)));
+    text = folded_name(std::move(text));
     return text.contains("no space left") || text.contains("enospc");
 }
 

@@ -79,7 +79,6 @@ class PosixDisk final : public NodeDisk {
     void power_off() override { mount_.gate_syncs(crash_model::SyncGate::stopped); }
     void release() override { mount_.gate_syncs(crash_model::SyncGate::failing); }
     Result<void> power_on(std::optional<std::uint32_t> id) override;
-    std::uint64_t syncs() const override { return mount_.status().syncs; }
     std::uint64_t writes() const override { return mount_.status().operations; }
     std::uint64_t unflushed_bytes() const override { return mount_.status().unsynced_bytes; }
     void hold_next_sync() override { mount_.gate_syncs(crash_model::SyncGate::hold_next); }

@@ -59,8 +59,6 @@ class NodeDisk {
     virtual Result<void> power_on(std::optional<std::uint32_t> id) = 0;
 
     // Any thread may call these. None of them waits for the disk.
-    /// Only grows: the flush requests of the block device, or the sync calls on `posix`.
-    [[nodiscard]] virtual std::uint64_t syncs() const = 0;
     /// Grows between two cuts: the write requests, or the recorded operations on `posix`.
     [[nodiscard]] virtual std::uint64_t writes() const = 0;
     /// What a cut could lose now in the disk's cache, or in the `posix` model.

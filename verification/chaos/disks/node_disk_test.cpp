@@ -46,13 +46,12 @@ class ChaosNodeDisk : public ChaosCommand, public testing::WithParamInterface<co
     const std::chrono::seconds long_enough{60};
 };
 
-TEST_P(ChaosNodeDisk, AHeldSyncWaitsAndIsCounted) {
+TEST_P(ChaosNodeDisk, AHeldSyncWaits) {
     with_disk([&](NodeDisk& disk) {
-        const std::uint64_t before = disk.syncs();
         disk.hold_next_sync();
         EXPECT_FALSE(disk.holds_sync());
         process::Process writer = start_writer(disk, 'a');
-        EXPECT_TRUE(eventually([&] { return disk.holds_sync() && disk.syncs() > before; }));
+        EXPECT_TRUE(eventually([&] { return disk.holds_sync(); }));
         EXPECT_GE(disk.unflushed_bytes(), 8192U);
         EXPECT_FALSE(writer.wait(std::chrono::milliseconds(50)));
         EXPECT_FALSE(disk.impaired());
@@ -68,7 +67,6 @@ TEST_P(ChaosNodeDisk, ACutDiscardsAHeldSyncAndListsExactlyWhatItLost) {
         EXPECT_TRUE(disk.sync());
         int losses = 0;
         for (char letter = 'b'; letter < 'h'; ++letter) {
-            const std::uint64_t before = disk.syncs();
             disk.hold_next_sync();
             process::Process writer = start_writer(disk, letter);
             EXPECT_TRUE(eventually([&] { return disk.holds_sync(); }));
@@ -79,7 +77,6 @@ TEST_P(ChaosNodeDisk, ACutDiscardsAHeldSyncAndListsExactlyWhatItLost) {
             const auto id = static_cast<std::uint32_t>(1000 + letter);
             ASSERT_TRUE(disk.power_on(id));
             EXPECT_FALSE(disk.may_block());
-            EXPECT_GT(disk.syncs(), before);
             FaultReport report;
             disk.count(id, report);
             const bool lost = text_of(disk.data() / "f") != std::string(8192, letter);

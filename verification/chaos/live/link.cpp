@@ -54,13 +54,11 @@ std::string banner(const LinkOptions& options, const netns::Fabric& fabric) {
 }
 
 Result<sandbox::Sandbox> start_command(const LinkOptions& options, const netns::Namespace& where) {
-    std::optional<Result<sandbox::Sandbox>> started;
     const auto start = [&] {
-        started.emplace(start_test(where, sandbox::foreground(options.command), options.invoker));
+        return start_test(where, sandbox::foreground(options.command), options.invoker);
     };
     const auto warn = [&options](const std::string& text) { options.progress("warning: " + text); };
-    options.loopback ? with_own_name(start, warn) : start();
-    return *std::move(started);
+    return options.loopback ? with_own_name(start, warn) : start();
 }
 
 Result<int> hold(const LinkOptions& options, const netns::Fabric& fabric, LinkFaults& faults) {
@@ -101,7 +99,7 @@ Result<std::string> loopback_scenario(FaultFlags flags) {
     PROMTACT_TRY_ASSIGN(const auto forward, live::take_ports(flags, "forward"));
     PROMTACT_TRY_ASSIGN(const auto ports, live::take_ports(flags, "port"));
     if (!flags.empty())
-        return live::misuse("a search chooses its own faults, so remove --" + flags.begin()->first);
+        return misuse("a search chooses its own faults, so remove --" + flags.begin()->first);
     return format_text(
         R"({{"name": "loopback", "seed": "1", "nodes": 1, "tick": "10ms", "steps": 1, )"
         R"("cluster": {{"loopback": {{"forward": [{}], "ports": [{}]}}}}}})",

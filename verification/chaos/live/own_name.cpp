@@ -39,8 +39,9 @@ std::string with_name_on_loopback(const std::string& hosts, const std::string& n
     return named ? text : text + "127.0.0.1 " + name + '\n';
 }
 
-void with_own_name(
-    const std::function<void()>& start, const std::function<void(const std::string&)>& warn) {
+Result<sandbox::Sandbox> with_own_name(
+    const std::function<Result<sandbox::Sandbox>()>& start,
+    const std::function<void(const std::string&)>& warn) {
     std::array<char, 256> name{};
     ::gethostname(name.data(), name.size() - 1);
     const Result<std::string> hosts = read_text_file("/etc/hosts", Bytes{16U << 20});
@@ -53,13 +54,14 @@ void with_own_name(
         return sandbox::cover_files({{"/etc/hosts", wanted}});
     };
     Result<void> covered;
+    std::optional<Result<sandbox::Sandbox>> started;
     std::thread([&] {
         covered = cover();
-        if (covered) start();
+        if (covered) started.emplace(start());
     }).join();
-    if (covered) return;
+    if (started) return *std::move(started);
     warn("the host's name may not lead to localhost: " + describe(covered.error()));
-    start();
+    return start();
 }
 
 } // namespace promtact::chaos::live

@@ -6,9 +6,8 @@
 
 #include <functional>
 #include <string>
-#include <string_view>
 
-#include <promtact/base/result.hpp>
+#include <promtact/sandbox/sandbox.hpp>
 
 namespace promtact::chaos::live {
 
@@ -18,7 +17,8 @@ std::string with_name_on_loopback(const std::string& hosts, const std::string& n
 
 /// Calls `start` on a thread whose children see such a file. Where the mounts cannot be made
 /// private, as in a chroot, they see the host's file and `warn` is told.
-void with_own_name(
-    const std::function<void()>& start, const std::function<void(const std::string&)>& warn);
+Result<sandbox::Sandbox> with_own_name(
+    const std::function<Result<sandbox::Sandbox>()>& start,
+    const std::function<void(const std::string&)>& warn);
 
 } // namespace promtact::chaos::live

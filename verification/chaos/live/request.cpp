@@ -1,29 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <algorithm>
-#include <cctype>
 #include <charconv>
 #include <cmath>
+#include <ranges>
 
 #include <promtact/base/durations.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/base/text/format.hpp>
 
+#include "plan/zone_internal.hpp"
 #include "request_internal.hpp"
 
 namespace promtact::chaos::live {
 namespace {
 
 std::vector<std::string> parts_of(std::string_view text, char separator) {
-    std::vector<std::string> parts(1);
-    for (const char letter : text) {
-        if (letter == separator) {
-            parts.emplace_back();
-        } else {
-            parts.back() += letter;
-        }
-    }
-    return parts;
+    if (text.empty()) return {std::string()};
+    return std::ranges::to<std::vector<std::string>>(std::views::split(text, separator));
 }
 
 std::vector<std::string> take_list(FaultFlags& flags, const std::string& name) {
@@ -74,9 +68,7 @@ Result<Setting> read_rate(const std::string& text) {
         {"bit", 1}, {"kbit", 1e3}, {"mbit", 1e6}, {"gbit", 1e9}};
     std::string_view rest = text;
     const double count = take_decimal(rest);
-    std::string unit(rest);
-    for (char& letter : unit)
-        letter = static_cast<char>(std::tolower(static_cast<unsigned char>(letter)));
+    const std::string unit = folded_name(std::string(rest));
     const double bits = units.contains(unit) ? count * units.at(unit) : 0;
     if (text != "0" && !(bits >= 8 && bits <= 1e12))
         return bad_flag("rate", text, "0 or a rate from 8bit to 1000gbit, such as 10mbit");
@@ -145,10 +137,6 @@ Result<std::vector<Setting>> take_settings(FaultFlags& flags) {
 }
 
 } // namespace
-
-Error misuse(std::string message) {
-    return {Errc::invalid_argument, 0, std::move(message)};
-}
 
 Error bad_flag(std::string_view flag, std::string_view text, std::string_view wanted) {
     return misuse(format_text("--{} \"{}\" is not {}", flag, text.substr(0, 80), wanted));

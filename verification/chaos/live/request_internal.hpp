@@ -9,6 +9,7 @@
 #include <promtact/base/fault.hpp>
 #include <promtact/chaos/live.hpp>
 #include <promtact/chaos/network.hpp>
+#include <promtact/chaos/plan.hpp>
 
 namespace promtact::chaos::live {
 
@@ -43,7 +44,6 @@ std::optional<std::string> take(FaultFlags& flags, const std::string& name);
 Result<std::set<std::uint16_t>> take_ports(FaultFlags& flags, const std::string& name);
 Result<Ppm> read_percent(std::string_view flag, std::string_view text);
 Error bad_flag(std::string_view flag, std::string_view text, std::string_view wanted);
-Error misuse(std::string message);
 /// The answer to a change.
 std::string in_force(const std::vector<std::string>& faults);
 

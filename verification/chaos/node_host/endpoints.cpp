@@ -116,11 +116,8 @@ Result<void> Endpoints::become_program(const std::filesystem::path& data) {
     PROMTACT_TRY_ASSIGN(const Pipe in, open_pipe());
     PROMTACT_TRY(write_all(in.write.get(), bytes_of(launch), "the program's input"));
     if (::dup2(in.read.get(), STDIN_FILENO) < 0) return Error::from_errno(errno, "dup2");
-    std::vector<char*> words;
-    words.reserve(command_.size() + 1);
-    for (std::string& word : command_)
-        words.push_back(word.data());
-    words.push_back(nullptr);
+    std::vector<char*> words(command_.size() + 1);
+    std::ranges::transform(command_, words.begin(), [](std::string& word) { return word.data(); });
     program_.reset();
     ::execvp(words.front(), words.data());
     return Error::from_errno(errno, "run " + command_.front());

@@ -62,8 +62,7 @@ Result<fs::path> create_inside(fs::path top, const fs::path& path, bool director
     const int error = errno;
     if (file_kind(top) == (directory ? FileKind::directory : FileKind::regular)) return top;
     if (error != EEXIST) return Error::from_errno(error, what);
-    return Error{
-        Errc::invalid_argument, 0, what + ": a file and a directory cannot replace each other"};
+    return misuse(what + ": a file and a directory cannot replace each other");
 }
 
 Result<void> copy_mount(const ContainerMount& mount, const fs::path& to, const fs::path& image) {
@@ -86,9 +85,8 @@ Result<void> copy_mount(const ContainerMount& mount, const fs::path& to, const f
         if (fs::is_regular_file(fs::symlink_status(path, ignored)))
             bytes += fs::file_size(path, ignored);
         if (bytes <= copied_bytes_max && ++entries <= copied_entries_max) return true;
-        return Error{
-            Errc::invalid_argument, 0,
-            "the mount " + mount.from.string() + " has more than 1 GiB or 200000 files to copy"};
+        return misuse(
+            "the mount " + mount.from.string() + " has more than 1 GiB or 200000 files to copy");
     };
     return sandbox::copy_files(fs::weakly_canonical(mount.from, ignored), to, wanted);
 }

@@ -127,10 +127,9 @@ Result<void> add_entry_point(const NodeSettings& node, Needs& all) {
     PROMTACT_TRY_ASSIGN(const std::optional<sandbox::Root> root, root_of(node));
     const Command words = root ? root->image.command(node.arguments) : Command{};
     if (words.empty()) {
-        return Error{
-            Errc::invalid_argument, 0,
+        return misuse(
             "cluster.command is missing, and " + (root ? root->source.string() : "the host") +
-                " has no entry point"};
+            " has no entry point");
     }
     PROMTACT_TRY(stop_signal_named(root->image.stop_signal));
     const std::vector<ContainerMount> mounts = node.container.value_or(Container{}).mounts;

@@ -58,9 +58,8 @@ Result<std::string> Node::check_health(Service& service) {
     const Command& words =
         container.health_check.empty() ? root_->image.health_check : container.health_check;
     if (words.empty()) {
-        return Error{
-            Errc::invalid_argument, 0,
-            "the image of " + service.title + " has no HEALTHCHECK; give it a healthcheck"};
+        return misuse(
+            "the image of " + service.title + " has no HEALTHCHECK; give it a healthcheck");
     }
     ReadyCommand& attempts = service.probe.command;
     const std::string log_name = "ready-" + service.label;

@@ -10,15 +10,6 @@ namespace promtact::chaos {
 
 constexpr std::chrono::milliseconds beat_period{50};
 
-StallWatch::~StallWatch() {
-    {
-        const std::lock_guard lock(mutex_);
-        stopping_ = true;
-    }
-    stopped_.notify_one();
-    thread_.join();
-}
-
 // Requires: the mutex is held
 void StallWatch::beat() {
     const Clock::time_point now = Clock::now();
@@ -27,11 +18,11 @@ void StallWatch::beat() {
     last_beat_ = now;
 }
 
-void StallWatch::run(const netns::Fabric* fabric) {
+void StallWatch::run(const netns::Fabric* fabric, const std::stop_token& stop) {
     std::optional<CpuDelay> delay;
     if (fabric != nullptr) delay.emplace(*fabric);
     std::unique_lock lock(mutex_);
-    while (!stopped_.wait_for(lock, beat_period, [this] { return stopping_; })) {
+    while (!stopped_.wait_for(lock, stop, beat_period, [&] { return stop.stop_requested(); })) {
         beat();
         if (!delay) continue;
         lock.unlock();

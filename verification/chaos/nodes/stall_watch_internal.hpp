@@ -20,10 +20,8 @@ class StallWatch {
     using Clock = std::chrono::steady_clock;
 
     /// Lifetime: `fabric` outlives it. If that is null, the cluster's queueing is not measured.
-    explicit StallWatch(const netns::Fabric* fabric) : thread_(&StallWatch::run, this, fabric) {}
-    StallWatch(const StallWatch&) = delete;
-    StallWatch& operator=(const StallWatch&) = delete;
-    ~StallWatch();
+    explicit StallWatch(const netns::Fabric* fabric)
+        : thread_([this, fabric](const std::stop_token& stop) { run(fabric, stop); }) {}
 
     /// For how much of the period the runner stood still.
     std::chrono::nanoseconds frozen(Clock::time_point begin, Clock::time_point end);
@@ -38,16 +36,15 @@ class StallWatch {
     };
     static std::chrono::nanoseconds
     lost_within(const std::vector<Stall>& stalls, Clock::time_point begin, Clock::time_point end);
-    void run(const netns::Fabric* fabric);
+    void run(const netns::Fabric* fabric, const std::stop_token& stop);
     void beat();
 
     std::mutex mutex_; // guards the members below
-    std::condition_variable stopped_;
-    bool stopping_ = false;
+    std::condition_variable_any stopped_;
     Clock::time_point last_beat_ = Clock::now();
     std::vector<Stall> freezes_{};
     std::vector<Stall> queues_{};
-    std::thread thread_;
+    std::jthread thread_;
 };
 
 } // namespace promtact::chaos

@@ -132,14 +132,15 @@ void interleave_calls(std::vector<OperatorAction>& actions) {
 } // namespace
 } // namespace action_plan
 
-std::optional<std::chrono::nanoseconds>
-action_duration(ObjectReader& fields, std::string_view name, std::chrono::milliseconds least) {
+std::optional<std::chrono::nanoseconds> duration_field(
+    ObjectReader& fields, std::string_view name, std::chrono::nanoseconds least,
+    std::chrono::nanoseconds most) {
     const std::optional<std::string> text = fields.optional_string(name);
     if (!text) return std::nullopt;
     const auto parsed = parse_duration(*text);
-    if (parsed && *parsed >= least && *parsed <= std::chrono::minutes(10)) return *parsed;
+    if (parsed && *parsed >= least && *parsed <= most) return *parsed;
     fields.complain(
-        name, parsed ? "must be between " + format_duration(least) + " and 10m"
+        name, parsed ? "must be between " + format_duration(least) + " and " + format_duration(most)
                      : "says " + parsed.error().context);
     return std::nullopt;
 }
@@ -238,13 +239,13 @@ SettingsReader::read_action(ObjectReader& fields, const std::string& procedure) 
     const bool runs = action.kind == ActionKind::run;
     const bool only_stops = action.kind == ActionKind::stop || action.kind == ActionKind::retire;
     if (!only_stops) {
-        action.timeout = action_duration(fields, "timeout", std::chrono::milliseconds(1));
+        action.timeout = duration_field(fields, "timeout");
         action.retry = fields.optional_bool("retry").value_or(false);
     }
     if (runs) read_command_action(fields, action);
     if (!runs && !only_stops) read_changes(fields, action);
     if (!runs && action.kind != ActionKind::start)
-        action.grace = action_duration(fields, "grace", {}).value_or(action.grace);
+        action.grace = duration_field(fields, "grace", {}).value_or(action.grace);
     const auto nodes = ids(fields, "nodes");
     action.on_target = !nodes && !procedure.empty();
     if (!nodes && !action.on_target && (!runs || action.on_node))

@@ -105,8 +105,7 @@ Result<int> stop_signal_named(std::string_view name) {
                                word == "RTMAX-" + std::to_string(SIGRTMAX - number);
         if (word == std::to_string(number) || (real_time && number >= SIGRTMIN)) return number;
     }
-    return Error{
-        Errc::invalid_argument, 0, "the StopSignal \"" + std::string(name) + "\" is no signal"};
+    return misuse("the StopSignal \"" + std::string(name) + "\" is no signal");
 }
 
 std::optional<Container> SettingsReader::container(ObjectReader& owner) {

@@ -14,7 +14,7 @@
 #include <promtact/workload/padding.hpp>
 
 #include "json_tree_internal.hpp"
-#include "readers_internal.hpp"
+#include "settings_internal.hpp"
 
 namespace promtact::chaos {
 namespace load_plan_parts {

@@ -13,7 +13,6 @@
 #include <promtact/scenario/read_scenario.hpp>
 
 #include "hosted_plan_internal.hpp"
-#include "readers_internal.hpp"
 #include "roles_internal.hpp"
 #include "settings_internal.hpp"
 
@@ -70,15 +69,6 @@ class PlanReader {
     void check_placeholders(const JsonValue& word, const Placeholders& known) {
         if (const auto text = expand(word.text, known); !text)
             problems_.add(word.at, text.error().context);
-    }
-    static void read_timeout(ObjectReader& fields, std::chrono::nanoseconds& timeout) {
-        const auto text = fields.optional_string("timeout");
-        if (!text) return;
-        const auto parsed = parse_duration(*text);
-        if (!parsed) return fields.complain("timeout", "says " + parsed.error().context);
-        timeout = *parsed;
-        if (timeout < std::chrono::milliseconds(1) || timeout > std::chrono::minutes(10))
-            fields.complain("timeout", "must be between 1ms and 10m");
     }
     void read_cluster(const JsonValue& value) {
         ObjectReader fields(value, problems_);
@@ -191,7 +181,7 @@ class PlanReader {
             static_cast<std::uint16_t>(fields.optional_u64("port", 1, 65'535).value_or(0));
         cluster_.ready_command = settings_.command(fields);
         cluster_.ready_in_root = fields.optional_bool("inRoot").value_or(false);
-        read_timeout(fields, cluster_.ready_timeout);
+        cluster_.ready_timeout = duration_field(fields, "timeout").value_or(cluster_.ready_timeout);
         fields.finish();
     }
     void read_client(const JsonValue& value) {
@@ -202,7 +192,8 @@ class PlanReader {
             fields.complain("command", "is missing: the built-in client speaks only to promtactd");
         const bool built_in = cluster_.client_command.empty();
         settings_.read_clients(fields);
-        read_timeout(fields, cluster_.client_timeout);
+        cluster_.client_timeout =
+            duration_field(fields, "timeout").value_or(cluster_.client_timeout);
         cluster_.rate = fields.optional_u64("rate", 1, 1'000'000).value_or(cluster_.rate);
         cluster_.operations_min =
             fields.optional_u64("minOperations", 0, operations_max).value_or(0);

@@ -70,7 +70,7 @@ Procedure read_stop(ObjectReader& fields, std::uint64_t start, const Scenario& s
     const std::uint64_t end = fields.require_u64("end", 0, scenario.steps);
     if (end < start) fields.complain("end", R"(is before "start")");
     OperatorAction stop{.kind = ActionKind::stop, .on_target = true};
-    stop.grace = action_duration(fields, "grace", {}).value_or(stop.grace);
+    stop.grace = duration_field(fields, "grace", {}).value_or(stop.grace);
     const OperatorAction again{
         .kind = ActionKind::start, .start = end - std::min(start, end), .on_target = true};
     Procedure both{.actions = {stop, again}, .takes_role = true, .any_target = true};

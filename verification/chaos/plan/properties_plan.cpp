@@ -4,25 +4,11 @@
 // Reads the fields of "cluster" with which a scenario states its own properties.
 #include <algorithm>
 
-#include <promtact/base/durations.hpp>
-
 #include "settings_internal.hpp"
 
 namespace promtact::chaos {
-namespace {
 
-std::optional<std::chrono::nanoseconds>
-property_limit(ObjectReader& fields, std::string_view name) {
-    const std::optional<std::string> text = fields.optional_string(name);
-    if (!text) return std::nullopt;
-    const auto limit = parse_duration(*text);
-    if (limit && *limit >= std::chrono::milliseconds(1) && *limit <= std::chrono::hours(24))
-        return *limit;
-    fields.complain(name, limit ? "must be between 1ms and 24h" : "says " + limit.error().context);
-    return std::nullopt;
-}
-
-} // namespace
+constexpr std::chrono::hours property_time_max{24};
 
 void SettingsReader::read_check(const JsonValue& value) {
     if (value.kind != JsonKind::object)
@@ -36,13 +22,16 @@ void SettingsReader::read_check(const JsonValue& value) {
     more_placeholders_ = {{"history", ""}, {"jsonl", ""}};
     check.command = required_command(fields);
     more_placeholders_.clear();
-    check.timeout = property_limit(fields, "timeout").value_or(check.timeout);
+    check.timeout =
+        duration_field(fields, "timeout", std::chrono::milliseconds(1), property_time_max)
+            .value_or(check.timeout);
     fields.finish();
     checks.push_back(std::move(check));
 }
 
 void SettingsReader::read_properties(ObjectReader& cluster) {
-    plan_.cluster.outage_max = property_limit(cluster, "maxOutage");
+    plan_.cluster.outage_max =
+        duration_field(cluster, "maxOutage", std::chrono::milliseconds(1), property_time_max);
     if (const auto quorum = cluster.optional_u64("quorum", 1, std::max(plan_.scenario.nodes, 1U)))
         plan_.cluster.quorum = static_cast<std::uint32_t>(*quorum);
     if (const JsonValue* checks = cluster.optional_array("checks")) {

@@ -382,11 +382,9 @@ void SettingsReader::check_start_order(ObjectReader& cluster) {
             return cluster.complain("sidecars", "gives a node more than 8 sidecars");
     }
     const auto waits = [&waiting](std::uint32_t id) { return waiting.contains(id); };
-    for (std::size_t before = 0; before != waiting.size();) {
-        before = waiting.size();
-        std::erase_if(
-            waiting, [&](const auto& one) { return std::ranges::none_of(one.second, waits); });
-    }
+    const auto starts = [&](const auto& one) { return std::ranges::none_of(one.second, waits); };
+    for (std::size_t started = 1; started > 0;)
+        started = std::erase_if(waiting, starts);
     if (waiting.empty()) return;
     cluster.complain(
         "after",

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// Reads the fields of "cluster" that say how nodes and clients are started.
+// The readers for the parts of a plan, and for how its nodes and clients are started.
 #pragma once
 
 #include <set>
@@ -39,9 +39,11 @@ struct ActionProblem {
 /// Follows each node through the actions. Fills in `starts`, `first_start` and the stand-ins for
 /// roles, and retires the spares that no action starts.
 std::optional<ActionProblem> rehearse(const Plan& plan, std::vector<OperatorAction>& actions);
-/// A field with a duration from `least` to 10 minutes.
-std::optional<std::chrono::nanoseconds>
-action_duration(ObjectReader& fields, std::string_view name, std::chrono::milliseconds least);
+/// An optional field with a duration from `least` to `most`.
+std::optional<std::chrono::nanoseconds> duration_field(
+    ObjectReader& fields, std::string_view name,
+    std::chrono::nanoseconds least = std::chrono::milliseconds(1),
+    std::chrono::nanoseconds most = std::chrono::minutes(10));
 
 /// Fills in Plan::details. Requires: the cluster has been read
 void read_fault_details(const JsonValue& root, JsonProblems& problems, Plan& plan);
@@ -55,6 +57,24 @@ node_named(const JsonValue& member, const Plan& plan, JsonProblems& problems);
 void read_network(const JsonValue& value, JsonProblems& problems, Plan& plan);
 /// Completes the commands of Cluster::named_client. Requires: the workload has been read
 void finish_named_client(const JsonValue& client, JsonProblems& problems, Plan& plan);
+
+/// The scenario without the fields of "workload" that the simulator's reader does not know.
+JsonValue without_workload_type(JsonValue root);
+
+/// Sets `plan.workload`, and the defaults that depend on it. Requires: the rest of `plan` is read
+void read_workload_type(const JsonValue& root, JsonProblems& problems, Plan& plan);
+
+/// Sets `plan.load`. Requires: the workload and the cluster have been read
+void read_load(const JsonValue& root, JsonProblems& problems, Plan& plan);
+
+/// Sets Cluster::alternatives. This comes before all that may use their placeholders.
+void read_alternatives(const JsonValue& root, JsonProblems& problems, Plan& plan);
+/// Refuses those that nothing uses. Requires: the cluster has been read
+void check_alternatives(const JsonValue& root, JsonProblems& problems, const Plan& plan);
+
+/// Gives every fault of the scenario a Timing.
+/// Requires: the scenario and the cluster have been read
+void read_timings(const JsonValue& root, JsonProblems& problems, Plan& plan);
 
 /// Notes every problem with its place, and leaves finish() to the owner of an ObjectReader.
 class SettingsReader {

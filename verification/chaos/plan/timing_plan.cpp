@@ -8,8 +8,8 @@
 #include <promtact/scenario/kernel.hpp>
 
 #include "cue_internal.hpp"
-#include "readers_internal.hpp"
 #include "roles_internal.hpp"
+#include "settings_internal.hpp"
 
 namespace promtact::chaos {
 namespace {

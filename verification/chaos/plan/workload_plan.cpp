@@ -3,11 +3,10 @@
 #include <algorithm>
 #include <array>
 
-#include <promtact/base/durations.hpp>
 #include <promtact/base/text/format.hpp>
 #include <promtact/consistency/isolation.hpp>
 
-#include "readers_internal.hpp"
+#include "settings_internal.hpp"
 
 namespace promtact::chaos {
 namespace {
@@ -41,13 +40,8 @@ void read_allowed(ObjectReader& fields, JsonProblems& problems, workload::Spec& 
 }
 
 void read_time(ObjectReader& fields, std::string_view name, std::uint64_t& ns) {
-    const auto text = fields.optional_string(name);
-    if (!text) return;
-    const auto time = parse_duration(*text);
-    if (!time) return fields.complain(name, "says " + time.error().context);
-    if (*time < std::chrono::milliseconds(1) || *time > std::chrono::minutes(10))
-        return fields.complain(name, "must be between 1ms and 10m");
-    ns = static_cast<std::uint64_t>(time->count());
+    if (const auto time = duration_field(fields, name))
+        ns = static_cast<std::uint64_t>(time->count());
 }
 
 void read_log(ObjectReader& fields, workload::Spec& spec) {

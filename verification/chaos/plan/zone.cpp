@@ -126,9 +126,7 @@ Zone::Zone(const Plan& plan) {
 
 std::string Zone::answer(const DnsQuery& query, const std::set<std::uint32_t>& absent) const {
     const bool reverse = pointers.contains(query.name);
-    std::set<std::uint32_t> found;
-    if (hosts.contains(query.name)) found = hosts.at(query.name);
-    if (reverse) found = {pointers.at(query.name)};
+    std::set<std::uint32_t> found = hosts_of(query.name);
     std::erase_if(found, [&absent](std::uint32_t host) { return absent.contains(host); });
     if (found.empty()) return dns_response(query, DnsCode::no_such_name);
     std::string response = dns_response(query, DnsCode::no_error);

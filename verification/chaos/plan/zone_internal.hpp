@@ -37,9 +37,11 @@ std::size_t addresses_max(const std::string& name);
 struct Zone {
     explicit Zone(const Plan& plan);
 
-    [[nodiscard]] bool has(const std::string& name) const {
-        return hosts.contains(name) || pointers.contains(name);
+    [[nodiscard]] std::set<std::uint32_t> hosts_of(const std::string& name) const {
+        if (pointers.contains(name)) return {pointers.at(name)};
+        return hosts.contains(name) ? hosts.at(name) : std::set<std::uint32_t>{};
     }
+    [[nodiscard]] bool has(const std::string& name) const { return !hosts_of(name).empty(); }
     /// Leaves out the hosts that are `absent`.
     [[nodiscard]] std::string
     answer(const DnsQuery& query, const std::set<std::uint32_t>& absent = {}) const;

@@ -2,7 +2,6 @@
 // Copyright the Promtact authors
 #include <algorithm>
 #include <array>
-#include <cctype>
 #include <csignal>
 #include <span>
 #include <utility>
@@ -17,6 +16,7 @@
 
 #include "exits_internal.hpp"
 #include "log_record_internal.hpp"
+#include "plan/zone_internal.hpp"
 
 namespace promtact::chaos {
 namespace exits {
@@ -40,10 +40,6 @@ std::string shown(std::string_view line) {
     return std::string(strings::trimmed(line).substr(0, shown_bytes_max));
 }
 
-bool has(std::string_view line, std::string_view part) {
-    return line.find(part) != std::string_view::npos;
-}
-
 bool indented(std::string_view line) {
     return line.starts_with(' ') || line.starts_with('\t');
 }
@@ -59,9 +55,10 @@ std::string abort_report(Records rest) {
     if (rest[0].harmless()) return {};
     const std::string_view line = rest[0].text();
     const std::string next(rest.size() > 1 ? strings::trimmed(rest[1].line) : "");
-    if (has(line, "terminate called") && next.starts_with("what():"))
+    if (line.contains("terminate called") && next.starts_with("what():"))
         return std::string(line) + ": " + next;
-    if (has(line, " panicked at ") && line.ends_with(':')) return std::string(line) + " " + next;
+    if (line.contains(" panicked at ") && line.ends_with(':'))
+        return std::string(line) + " " + next;
     constexpr auto starts = std::to_array<std::string_view>(
         {"panic: ", "fatal error: ", "SIGSEGV: ", "SIGBUS: ", "SIGABRT: ", "SUMMARY: ",
          "Fatal Python error", "TRAP: ", "#  SIG", "#  Internal Error",
@@ -73,9 +70,9 @@ std::string abort_report(Records rest) {
          "Runtime terminating during boot", " PANIC:  "});
     const bool found =
         std::ranges::any_of(starts, [&](auto start) { return line.starts_with(start); }) ||
-        std::ranges::any_of(parts, [&](auto part) { return has(line, part); }) ||
-        (has(line, "Assertion ") && has(line, " failed")) ||
-        (line.starts_with("thread ") && has(line, " panic: "));
+        std::ranges::any_of(parts, [&](auto part) { return line.contains(part); }) ||
+        (line.contains("Assertion ") && line.contains(" failed")) ||
+        (line.starts_with("thread ") && line.contains(" panic: "));
     return found ? std::string(line) : std::string();
 }
 
@@ -90,7 +87,7 @@ bool names_exception(Records records, std::size_t at) {
     while (first > 0 && indented(records[first - 1].line))
         --first;
     if (first == 0 && at > 0) return records[0].line.starts_with("  File \""); // a syntax error
-    return first < at && has(records[first - 1].line, "Traceback (most recent call last)");
+    return first < at && records[first - 1].line.contains("Traceback (most recent call last)");
 }
 
 // The last "Caused by" of the stack trace that starts at `at`, or else its exception.
@@ -146,10 +143,8 @@ LogLine crash_report(Records records) {
 enum class Blame : std::uint8_t { none, mention, complaint, error, fatal };
 
 Blame blame_of(const LogRecord& record) {
-    std::string lower(record.line);
-    for (char& letter : lower)
-        letter = static_cast<char>(std::tolower(static_cast<unsigned char>(letter)));
-    const auto says = [&lower](std::string_view word) { return has(lower, word); };
+    const std::string lower = folded_name(std::string(record.line));
+    const auto says = [&lower](std::string_view word) { return lower.contains(word); };
     if (record.severity == Severity::fatal) return Blame::fatal;
     const bool fatal = says("fatal") || says("panic") || says("but not defined");
     if (record.severity == Severity::error) return fatal ? Blame::fatal : Blame::error;
@@ -220,8 +215,8 @@ bool reports_bug(std::string_view log) {
     const LogLine line = find_exit_line(log);
     if (!line.crash) return false;
     const LogRecord record = read_log_record(line.source);
-    if (exits::is_fatal_json(record)) return exits::has(line.source, R"("panic")");
-    return exits::has(line.text, "AssertionError") || !exits::abort_report({&record, 1}).empty();
+    if (exits::is_fatal_json(record)) return line.source.contains(R"("panic")");
+    return line.text.contains("AssertionError") || !exits::abort_report({&record, 1}).empty();
 }
 
 std::string find_final_exception(std::string_view output) {

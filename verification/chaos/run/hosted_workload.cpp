@@ -101,8 +101,9 @@ class HostedWorkload final : public RunWorkload {
 
 } // namespace
 
-std::unique_ptr<RunWorkload> hosted_workload(const RunContext& run, hosted::Session& session) {
-    return std::make_unique<HostedWorkload>(run, session);
+std::unique_ptr<RunWorkload> RunWorkload::create(const RunContext& run) {
+    if (run.nodes.hosted() == nullptr) return std::make_unique<RunWorkload>(run);
+    return std::make_unique<HostedWorkload>(run, *run.nodes.hosted());
 }
 
 } // namespace promtact::chaos

@@ -21,14 +21,10 @@ start(const RunOptions& options, const netns::Namespace& where, Observed& report
     process::Options test = sandbox::foreground(options.command);
     if (options.unattended)
         test = {.argv = options.command, .log = options.out / "logs/command.log"};
-    std::optional<Result<sandbox::Sandbox>> started;
-    live::with_own_name(
-        [&] {
-            started.emplace(start_test(
-                where, test, options.invoker, hide_nodes_files(options.out, options.unattended)));
-        },
+    const auto hide = hide_nodes_files(options.out, options.unattended);
+    return live::with_own_name(
+        [&] { return start_test(where, test, options.invoker, hide); },
         [&report](const std::string& warning) { report.warnings.push_back(warning); });
-    return *std::move(started);
 }
 
 // A test that expects errors may pass without ever having reached its server.

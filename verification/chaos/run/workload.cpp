@@ -11,11 +11,6 @@
 
 namespace promtact::chaos {
 
-std::unique_ptr<RunWorkload> RunWorkload::create(const RunContext& run) {
-    if (hosted::Session* session = run.nodes.hosted()) return hosted_workload(run, *session);
-    return std::make_unique<RunWorkload>(run);
-}
-
 Result<void> RunWorkload::add_clients(ContactWatch& contact) {
     const std::uint32_t count = run_.plan.scenario.nodes;
     for (std::uint32_t id = 1; id <= count; ++id) {

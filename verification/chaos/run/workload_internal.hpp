@@ -71,7 +71,4 @@ class RunWorkload {
     const RunContext& run_;
 };
 
-/// What RunWorkload::create() returns for hosted programs.
-std::unique_ptr<RunWorkload> hosted_workload(const RunContext& run, hosted::Session& session);
-
 } // namespace promtact::chaos

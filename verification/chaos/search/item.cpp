@@ -92,8 +92,7 @@ JsonValue item_json(const Item& item, bool named) {
         put(out.json, "wholeName", json_true());
         out.number("occurrence", item.connection->request);
         out.number("bytes", item.connection->bytes);
-        if (item.connection->after_begin)
-            put(out.json, "afterBegin", {.kind = JsonKind::boolean, .truth = true});
+        if (item.connection->after_begin) put(out.json, "afterBegin", json_true());
     } else if (item.is_action()) {
         out.text("type", item.form == ItemForm::stop ? "stop" : "procedure");
         out.text("of", item.procedure);

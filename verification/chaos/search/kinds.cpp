@@ -188,10 +188,8 @@ Result<std::vector<Kind>> choose_kinds(const ScenarioFile& file, std::string_vie
     }
     if (list.empty() || uniform) return possible_kinds(file, usual);
     std::vector<Kind> kinds;
-    for (std::size_t at = 0; at <= list.size();) {
-        const std::string_view item = list.substr(at, list.find(',', at) - at);
-        at += item.size() + 1;
-        PROMTACT_TRY_ASSIGN(const Kind one, parse_kind(item, usual));
+    for (const auto item : std::views::split(list, ',')) {
+        PROMTACT_TRY_ASSIGN(const Kind one, parse_kind(std::string_view(item), usual));
         if (std::ranges::count(kinds, one.name, &Kind::name) > 0)
             return bad_kinds(one.name + " is named twice");
         if (one.weight == 0) {

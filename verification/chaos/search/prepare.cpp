@@ -29,20 +29,13 @@ Result<SearchReport> search(const SearchOptions& options) {
     const bool tests = !options.run.command.empty();
     if (file.plan().cluster.loopback && !tests)
         return Error{Errc::invalid_argument, 0, "a search on loopback needs a test after --"};
-    if (!file.plan().cluster.has_client() && !tests) {
-        return Error{
-            Errc::invalid_argument, 0,
-            "a search needs a cluster with a \"client\", or a test after --"};
-    }
-    if (file.plan().cluster.outage_max && tests) {
-        return Error{
-            Errc::invalid_argument, 0,
-            "cluster.maxOutage cannot be applied to a test after --; remove one of them"};
-    }
+    if (!file.plan().cluster.has_client() && !tests)
+        return misuse("a search needs a cluster with a \"client\", or a test after --");
+    if (file.plan().cluster.outage_max && tests)
+        return misuse("cluster.maxOutage cannot be applied to a test after --; remove one of them");
     if (options.time.count() == 0 && options.shard >= options.runs) {
-        return Error{
-            Errc::invalid_argument, 0,
-            format_text("--runs {} leaves no run for shard {}", options.runs, options.shard)};
+        return misuse(
+            format_text("--runs {} leaves no run for shard {}", options.runs, options.shard));
     }
     const Result<void> power = file.allow_power_cuts();
     std::vector<Kind> kinds;

@@ -25,9 +25,7 @@ std::string as_literal(std::string word) {
 
 Result<void> set_maelstrom_workload(JsonValue& root, const GivenProgram& program) {
     const std::string& name = program.maelstrom;
-    const auto bad = [](const std::string& cause) {
-        return Error{Errc::invalid_argument, 0, "--maelstrom " + cause};
-    };
+    const auto bad = [](const std::string& cause) { return misuse("--maelstrom " + cause); };
     const hosted::MaelstromWorkload* named = hosted::maelstrom_workload(name);
     if (named == nullptr) return bad("takes one of " + hosted::maelstrom_workload_names());
     JsonValue& load = member_of(root, "workload");

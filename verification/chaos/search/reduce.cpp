@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <algorithm>
+#include <ranges>
 #include <tuple>
 #include <utility>
 
@@ -70,9 +71,7 @@ std::uint64_t last_likely_slot(
     for (const history::Operation& one : report.history.operations)
         if (one.completed()) served[one.node] = std::max(served[one.node], one.begin_ns);
     if (report.verdict != Verdict::stuck || served.empty()) return UINT64_MAX;
-    std::uint64_t silent_ns = UINT64_MAX;
-    for (const auto& [node, last_ns] : served)
-        silent_ns = std::min(silent_ns, last_ns);
+    const std::uint64_t silent_ns = std::ranges::min(std::views::values(served));
     for (std::size_t index = 0; index < outcomes.size(); ++index) {
         if (schedule.items[index].slot_end > 0 && outcomes[index].end_ns >= silent_ns)
             return schedule.items[index].slot_end;

@@ -71,11 +71,6 @@ void add_actions(history::Run& page, const Report& report, const std::filesystem
     }
 }
 
-std::string_view detail_mechanism(const FaultDetail& detail) {
-    if (std::holds_alternative<DnsFault>(detail)) return "name_server";
-    return std::holds_alternative<CpuFault>(detail) ? "cgroup" : "tc";
-}
-
 std::string describe_role(const RoleReport& role) {
     constexpr std::size_t listed_max = 8;
     std::vector<std::string> leaders;

@@ -26,7 +26,8 @@ std::string_view mechanism(const FaultReport& fault) {
     const FaultKind kind = fault.fault.kind;
     if (fault.disk != DiskAction::none) return "modelled_disk";
     if (scenario::is_quiet(fault.fault)) return "workload";
-    if (fault.detail) return detail_mechanism(*fault.detail);
+    if (fault.detail && std::holds_alternative<DnsFault>(*fault.detail)) return "name_server";
+    if (fault.detail) return std::holds_alternative<CpuFault>(*fault.detail) ? "cgroup" : "tc";
     if (fault.only_thread) return "ptrace";
     if (is_process_fault(kind)) return kind == FaultKind::pause ? "SIGSTOP" : "SIGKILL";
     if (kind == FaultKind::clock) return "seccomp";

@@ -9,8 +9,6 @@
 
 namespace promtact::chaos {
 
-std::string_view detail_mechanism(const FaultDetail& detail);
-
 /// "nodes 4,5,6; led by 4, then 6".
 std::string describe_role(const RoleReport& role);
 /// The members "leaders", "phases" and "roles".

@@ -448,6 +448,11 @@ std::vector<ClientSeat> client_seats(const Plan& plan);
 Result<Plan> read_plan(std::string_view text, const std::filesystem::path& file);
 Result<Plan> load_plan(const std::filesystem::path& file);
 
+/// The error for a wrong flag or setting.
+inline Error misuse(std::string message) {
+    return {Errc::invalid_argument, 0, std::move(message)};
+}
+
 using Placeholders = std::map<std::string, std::string, std::less<>>;
 
 /// Replaces each {name}. `${name}` and other braces stay, and `{{name}}` becomes `{name}`.
