@@ -266,19 +266,9 @@ bool worse_path(const FleetPath& a, const FleetPath& b) {
 } // namespace fleet_compare
 
 std::string_view to_string(HostStatus status) noexcept {
-    switch (status) {
-    case HostStatus::not_qualified:
-        return "not_qualified";
-    case HostStatus::damaged:
-        return "damaged";
-    case HostStatus::missing:
-        return "missing";
-    case HostStatus::undecided:
-        return "undecided";
-    case HostStatus::qualified:
-        return "qualified";
-    }
-    PROMTACT_UNREACHABLE();
+    static constexpr std::array<std::string_view, host_statuses.size()> names{
+        "not_qualified", "damaged", "missing", "undecided", "qualified"};
+    return names[static_cast<std::size_t>(status)];
 }
 
 std::size_t Fleet::count(HostStatus status) const {

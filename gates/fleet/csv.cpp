@@ -65,10 +65,7 @@ std::string numbers_of(std::span<const Metric> metrics, const MetricValues& valu
 }
 
 std::string text_cells(std::initializer_list<std::string_view> texts) {
-    std::vector<std::string> cells;
-    for (const std::string_view text : texts)
-        cells.push_back(text_cell(text));
-    return strings::joined(cells, ",");
+    return strings::joined(texts, ",", text_cell);
 }
 
 } // namespace

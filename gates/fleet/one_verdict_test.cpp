@@ -93,8 +93,7 @@ class OneVerdict : public ::testing::Test {
         Evidence evidence;
         for (const CampaignName& name : list_campaigns(hosts_[0])) {
             Campaign campaign = *load_campaign(hosts_[0] / name.host / name.campaign);
-            std::vector<Freshness> freshness(campaign.records.size());
-            evidence.campaigns.push_back({std::move(campaign), std::move(freshness)});
+            evidence.campaigns.push_back({std::move(campaign)});
         }
         const auto says = HasSubstr(
             answer == Fitness::yes  ? "is qualified"

@@ -6,7 +6,7 @@ promtact_library(gates SOURCES
   host/disk_fingerprint.cpp host/disk_users.cpp host/host_facts.cpp host/host_json.cpp host/host_kconfig.cpp
   host/host_name.cpp host/host_storage.cpp host/host_text.cpp host/open_writers.cpp host/origin.cpp host/place.cpp
   host/present.cpp host/shared_disks.cpp host/storage_stack.cpp limits/checklist.cpp limits/prerequisites.cpp
-  limits/present_limits.cpp limits/readings.cpp limits/rules.cpp limits/vendor_rules.cpp limits/volume_room.cpp
+  limits/readings.cpp limits/rules.cpp limits/vendor_rules.cpp limits/volume_room.cpp
   record/accepted.cpp record/bucket_lines.cpp record/campaign.cpp record/campaign_writer.cpp record/old_rows.cpp
   record/old_runs.cpp record/past_runs.cpp record/record.cpp record/record_parts.cpp record/record_reader.cpp
   record/result_folders.cpp record/result_links.cpp record/rows.cpp record/stored_summary.cpp record/stored_verdict.cpp

@@ -12,15 +12,8 @@ namespace promtact::harness::probe {
 namespace {
 
 Answer answer_of(uring::Support support) {
-    switch (support) {
-    case uring::Support::no:
-        return Answer::no;
-    case uring::Support::yes:
-        return Answer::yes;
-    case uring::Support::unknown:
-        return Answer::unknown;
-    }
-    return Answer::unknown;
+    if (support == uring::Support::yes) return Answer::yes;
+    return support == uring::Support::no ? Answer::no : Answer::unknown;
 }
 
 /// The kernel offers many of these; a row for each that is there would bury the others.

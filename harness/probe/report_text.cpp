@@ -19,15 +19,8 @@ namespace {
 constexpr std::size_t name_width_max = 34;
 
 Colour colour_of(Answer answer) {
-    switch (answer) {
-    case Answer::yes:
-        return Colour::green;
-    case Answer::no:
-        return Colour::red;
-    case Answer::unknown:
-        return Colour::yellow;
-    }
-    return Colour::yellow;
+    if (answer == Answer::yes) return Colour::green;
+    return answer == Answer::no ? Colour::red : Colour::yellow;
 }
 
 std::string row(const Fact& fact, std::size_t width, bool coloured) {
@@ -48,29 +41,21 @@ std::string row(const Fact& fact, std::size_t width, bool coloured) {
 /// Replaces the facts of a group that are yes by one row that counts them.
 std::vector<Fact> collapsed(const std::vector<Fact>& facts) {
     std::vector<Fact> rows;
-    for (std::size_t i = 0; i < facts.size();) {
-        std::size_t end = i + 1;
-        while (!facts[i].group.empty() && end < facts.size() && facts[end].group == facts[i].group)
-            ++end;
-        if (facts[i].group.empty()) {
-            rows.push_back(facts[i]);
-        } else {
-            const auto first = facts.begin() + static_cast<std::ptrdiff_t>(i);
-            const auto last = facts.begin() + static_cast<std::ptrdiff_t>(end);
-            const auto yes = std::count_if(
-                first, last, [](const Fact& fact) { return fact.answer == Answer::yes; });
-            if (yes > 0) {
-                rows.push_back(
-                    {.section = first->section,
-                     .name = first->group,
-                     .answer = Answer::yes,
-                     .value = format_text("{} of {}", yes, end - i)});
-            }
-            std::copy_if(first, last, std::back_inserter(rows), [](const Fact& fact) {
-                return fact.answer != Answer::yes;
-            });
+    const auto same_group = [](const Fact& a, const Fact& b) {
+        return !a.group.empty() && a.group == b.group;
+    };
+    for (const std::span<const Fact> group : std::views::chunk_by(facts, same_group)) {
+        const Fact& first = group.front();
+        const auto yes = std::ranges::count(group, Answer::yes, &Fact::answer);
+        if (yes > 0 && !first.group.empty()) {
+            rows.push_back(
+                {.section = first.section,
+                 .name = first.group,
+                 .answer = Answer::yes,
+                 .value = format_text("{} of {}", yes, group.size())});
         }
-        i = end;
+        for (const Fact& fact : group)
+            if (fact.group.empty() || fact.answer != Answer::yes) rows.push_back(fact);
     }
     return rows;
 }

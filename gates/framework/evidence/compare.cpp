@@ -58,12 +58,11 @@ void compare_measurement(
 
 void compare_records(const GateRecord* a, const GateRecord* b, Comparison& out) {
     const GateRecord& any = a == nullptr ? *b : *a;
-    ComparedVerdict verdict;
-    verdict.gate = any.id;
-    verdict.a = a == nullptr ? "absent" : std::string(to_string(a->verdict));
-    verdict.b = b == nullptr ? "absent" : std::string(to_string(b->verdict));
-    verdict.revisions_differ = a != nullptr && b != nullptr && a->revision != b->revision;
-    out.verdicts.push_back(std::move(verdict));
+    const auto word = [](const GateRecord* record) {
+        return std::string(record == nullptr ? "absent" : to_string(record->verdict));
+    };
+    const bool revisions_differ = a != nullptr && b != nullptr && a->revision != b->revision;
+    out.verdicts.push_back({any.id, word(a), word(b), revisions_differ});
     static const std::vector<Measurement> none;
     const auto& left = a == nullptr ? none : a->measurements;
     const auto& right = b == nullptr ? none : b->measurements;

@@ -64,9 +64,8 @@ Evidence load_candidates(
             findings.problems.push_back(campaign.error().context);
             continue;
         }
-        const bool accepted = std::ranges::any_of(before.campaigns, [&](const auto& one) {
-            return one.campaign.host == name.host && one.campaign.name == name.campaign;
-        });
+        const bool accepted =
+            std::ranges::contains(before.campaigns, name, &AcceptedCampaign::name);
         Findings origin;
         check_origin(*campaign, accepted, history, origin);
         if (origin.problems.empty()) {
@@ -99,7 +98,7 @@ void keep_for_verdict(const HostEvidence& host, std::set<CampaignName>& kept) {
 void keep_standing(const HostEvidence& host, std::set<CampaignName>& kept) {
     for (const StandingResult& result : host.results) {
         for (const AcceptedCampaign* one : {result.accepted, result.latest().accepted})
-            kept.insert({one->campaign.host, one->campaign.name});
+            kept.insert(one->name());
     }
 }
 
@@ -139,7 +138,7 @@ Result<void> accept_candidates(
     for (const CampaignName& name : retired)
         remove("removed ", name, ": its host is replaced");
     for (const AcceptedCampaign& one : candidates.campaigns) {
-        const CampaignName name{one.campaign.host, one.campaign.name};
+        const CampaignName name = one.name();
         if (!kept.contains(name)) remove("removed ", name, ": newer or fuller results exist");
     }
     return {};
@@ -175,7 +174,7 @@ Evidence load_evidence(
         check_origin(*campaign, /*accepted=*/true, history, findings);
         AcceptedCampaign one;
         for (const GateRecord& record : campaign->records)
-            one.freshness.push_back(freshness_of(record, catalog, history));
+            one.stale.push_back(is_stale(record, catalog, history));
         one.campaign = std::move(*campaign);
         evidence.campaigns.push_back(std::move(one));
     }
@@ -203,10 +202,8 @@ render_evidence(const Evidence& evidence, std::span<const GateEntry> catalog) {
         {"results/STATUS.md", status_page(evidence, catalog)}};
     const std::vector<HostEvidence> hosts = hosts_of(evidence);
     const std::vector<Headline> pictured = shown_headlines(evidence, across_hosts(hosts));
-    for (const HostEvidence& host : hosts) {
-        for (Document& document : host_documents(host, evidence.headlines, pictured))
-            documents.push_back(std::move(document));
-    }
+    for (const HostEvidence& host : hosts)
+        documents.append_range(host_documents(host, evidence.headlines, pictured));
     return documents;
 }
 
@@ -243,9 +240,7 @@ stray_documents(const fs::path& root, const std::vector<Document>& documents) {
     for (const std::string& host : list_directory(hosts).value_or({})) {
         if (const fs::path page = hosts / host / "README.md"; file_kind(page) != FileKind::absent)
             consider(page);
-        const auto figures = list_directory(hosts / host / "figures");
-        if (!figures) continue;
-        for (const std::string& figure : *figures) {
+        for (const std::string& figure : list_directory(hosts / host / "figures").value_or({})) {
             // A picture that someone else has put there stays.
             const fs::path path = hosts / host / "figures" / figure;
             const std::string text = read_text_file(path, document_bytes_max).value_or("");

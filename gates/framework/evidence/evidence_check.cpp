@@ -38,19 +38,15 @@ void compare_document(
     if (on_disk == rendered) return;
     const std::vector<std::string> have = lines_of(on_disk);
     const std::vector<std::string> want = lines_of(rendered);
-    for (std::size_t i = 0; i < std::max(have.size(), want.size()); ++i) {
-        const std::string place = format_text("{}:{}: ", path.string(), i + 1);
-        const std::string* left = i < have.size() ? &have[i] : nullptr;
-        const std::string* right = i < want.size() ? &want[i] : nullptr;
-        if (left != nullptr && right != nullptr && *left == *right) continue;
-        findings.problems.push_back(
-            place + "differs from the results: " + std::string(repair) +
-            "\n  document: " + (left == nullptr ? "(ends)" : *left) +
-            "\n  results:  " + (right == nullptr ? "(ends)" : *right));
-        return;
+    const auto [left, right] = std::ranges::mismatch(have, want);
+    if (left == have.end() && right == want.end()) {
+        return findings.problems.push_back(
+            path.string() + ": differs from the results in line endings: " + std::string(repair));
     }
-    findings.problems.push_back(
-        path.string() + ": differs from the results in line endings: " + std::string(repair));
+    findings.problems.push_back(format_text(
+        "{}:{}: differs from the results: {}\n  document: {}\n  results:  {}", path.string(),
+        left - have.begin() + 1, repair, left == have.end() ? "(ends)" : *left,
+        right == want.end() ? "(ends)" : *right));
 }
 
 void check_readme(const fs::path& root, const Evidence& evidence, Findings& findings) {
@@ -95,12 +91,7 @@ std::vector<GateEntry> gates_of_the_pages(
 void check_all_campaigns(const fs::path& root, const Evidence& evidence, Findings& findings) {
     const fs::path hosts = root / "results/hosts";
     for (const CampaignName& name : list_campaigns(hosts)) {
-        bool accepted = false;
-        for (const AcceptedCampaign& one : evidence.campaigns) {
-            accepted =
-                accepted || (one.campaign.host == name.host && one.campaign.name == name.campaign);
-        }
-        if (accepted) continue;
+        if (std::ranges::contains(evidence.campaigns, name, &AcceptedCampaign::name)) continue;
         const Result<Campaign> campaign = load_campaign(hosts / name.host / name.campaign);
         if (!campaign) findings.problems.push_back(campaign.error().context);
     }
@@ -110,10 +101,8 @@ void check_all_campaigns(const fs::path& root, const Evidence& evidence, Finding
 void note_stale_results(const Evidence& evidence, Findings& findings) {
     for (const HostEvidence& host : hosts_of(evidence)) {
         std::vector<std::string> stale;
-        for (const StandingResult& result : host.results) {
-            if (result.latest().freshness().state == Freshness::State::stale)
-                stale.push_back(result.record().id);
-        }
+        for (const StandingResult& result : host.results)
+            if (result.latest().stale()) stale.push_back(result.record().id);
         if (stale.empty()) continue;
         findings.notes.push_back(format_text(
             "{}: the code of {} of {} results has changed since they were recorded: {}",
@@ -147,7 +136,7 @@ check_evidence(const fs::path& root, std::span<const GateEntry> catalog, History
     }
     check_readme(root, evidence, findings);
     for (const AcceptedCampaign& one : evidence.campaigns)
-        check_checkout_path(root, {one.campaign.host, one.campaign.name}, findings);
+        check_checkout_path(root, one.name(), findings);
     note_stale_results(evidence, findings);
     check_all_campaigns(root, evidence, findings);
     return findings;

@@ -71,14 +71,10 @@ std::string verdict_section(const HostVerdict& verdict) {
 
 const Histogram*
 find_histogram(const Campaign& campaign, std::string_view gate, std::string_view name) {
-    for (const GateRecord& record : campaign.records) {
-        if (record.id != gate) continue;
-        const Measurement* measurement = find_measurement(record.measurements, name);
-        if (measurement == nullptr) return nullptr;
-        const auto* histogram = std::get_if<Histogram>(&measurement->value);
-        return histogram != nullptr && histogram->count() > 0 ? histogram : nullptr;
-    }
-    return nullptr;
+    const auto record = std::ranges::find(campaign.records, gate, &GateRecord::id);
+    if (record == campaign.records.end()) return nullptr;
+    const auto* histogram = measured_as<Histogram>(record->measurements, name);
+    return histogram != nullptr && histogram->count() > 0 ? histogram : nullptr;
 }
 
 class HostPage {

@@ -10,16 +10,6 @@
 #include "evidence_pages_internal.hpp"
 
 namespace promtact::gates {
-namespace {
-
-std::size_t count_of(std::string_view text, std::string_view part) {
-    std::size_t count = 0;
-    for (auto at = text.find(part); at != std::string_view::npos; at = text.find(part, at + 1))
-        ++count;
-    return count;
-}
-
-} // namespace
 
 std::string status_page(const Evidence& evidence, std::span<const GateEntry> catalog) {
     const std::string text =
@@ -49,8 +39,8 @@ std::string status_page(const Evidence& evidence, std::span<const GateEntry> cat
 Result<std::string> render_readme(const Evidence& evidence, std::string_view readme) {
     const auto begin = readme.find(figures_begin);
     const auto end = readme.find(figures_end);
-    const bool once = count_of(readme, figures_begin) == 1 && count_of(readme, figures_end) == 1;
-    if (!once || end < begin) {
+    const bool once = begin == readme.rfind(figures_begin) && end == readme.rfind(figures_end);
+    if (!once || end == std::string_view::npos || end < begin) {
         return Error{
             Errc::format, 0,
             "README.md needs one line " + std::string(figures_begin) + " and after it one line " +

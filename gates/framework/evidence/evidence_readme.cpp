@@ -19,6 +19,7 @@
 
 #include "evidence_files_internal.hpp"
 #include "evidence_pages_internal.hpp"
+#include "record/record_parts_internal.hpp"
 
 namespace promtact::gates {
 namespace {
@@ -40,12 +41,10 @@ std::vector<Row> rows_of(const GateRecord& record, std::string_view start) {
     std::vector<Row> rows;
     for (const Measurement& one : record.measurements) {
         if (!one.name.starts_with(start) || !one.name.ends_with(suffix)) continue;
-        const Measurement* minimum = find_measurement(record.measurements, one.name + "_min");
+        const auto* target = measured_as<Scalar>(record.measurements, one.name + "_min");
         const auto* ratio = std::get_if<Scalar>(&one.value);
-        const auto* target = minimum == nullptr ? nullptr : std::get_if<Scalar>(&minimum->value);
         if (ratio == nullptr || target == nullptr || target->value == 0) continue;
-        const Measurement* end = find_measurement(record.measurements, one.name + "_high");
-        const auto* high = end == nullptr ? nullptr : std::get_if<Scalar>(&end->value);
+        const auto* high = measured_as<Scalar>(record.measurements, one.name + "_high");
         rows.push_back(
             {one.name.substr(0, one.name.size() - suffix.size()), ratio->value, target->value,
              (high == nullptr ? ratio : high)->value});
@@ -193,18 +192,15 @@ Result<void> load_headlines(const std::filesystem::path& root, Evidence& evidenc
     if (!json.has_value()) return problems.to_error(headlines_file);
     require_printable(*json, problems);
     ObjectReader reader(*json, problems);
-    if (reader.require_string("schema") != headlines_schema)
-        reader.complain("schema", "must be \"" + std::string(headlines_schema) + "\"");
-    if (const JsonValue* list = reader.require_array("headlines"); list != nullptr) {
-        for (const JsonValue& item : list->children) {
-            ObjectReader fields(item, problems);
-            headlines.push_back(
-                {.result = fields.require_string("result"),
-                 .label = fields.require_string("label"),
-                 .text = fields.optional_string("text").value_or(""),
-                 .neutral = fields.optional_bool("neutral").value_or(false)});
-            fields.finish();
-        }
+    require_schema(reader, headlines_schema);
+    for (const JsonValue& item : children_of(reader.require_array("headlines"))) {
+        ObjectReader fields(item, problems);
+        headlines.push_back(
+            {.result = fields.require_string("result"),
+             .label = fields.require_string("label"),
+             .text = fields.optional_string("text").value_or(""),
+             .neutral = fields.optional_bool("neutral").value_or(false)});
+        fields.finish();
     }
     evidence.count_gates = reader.optional_bool("count_gates").value_or(false);
     reader.finish();
@@ -215,10 +211,7 @@ Result<void> load_headlines(const std::filesystem::path& root, Evidence& evidenc
 
 Result<std::string> headline_text(const Evidence& evidence, const StandingResult& result) {
     const GateRecord& record = result.record();
-    const auto headline =
-        std::find_if(evidence.headlines.begin(), evidence.headlines.end(), [&](const auto& one) {
-            return one.result == record.id;
-        });
+    const auto headline = std::ranges::find(evidence.headlines, record.id, &Headline::result);
     if (headline == evidence.headlines.end() || headline->text.empty())
         return markdown_escaped(record.summary);
     std::string text;

@@ -19,10 +19,6 @@ constexpr std::size_t unnamed_measurements_max = 3;
 // A few notes qualify a result. More are a log, such as one line per workload.
 constexpr std::size_t notes_max = 3;
 
-std::string cell(const std::optional<std::uint64_t>& value, std::string_view unit) {
-    return value.has_value() ? value_text(*value, unit) : "";
-}
-
 std::string measurements_table(const std::vector<const Measurement*>& measurements) {
     TextTable table(
         {"measurement", "count", "min", "p50", "p90", "p99", "p99.9", "max", "value", "method"});
@@ -34,7 +30,7 @@ std::string measurements_table(const std::vector<const Measurement*>& measuremen
             for (const std::uint64_t value :
                  {histogram->min(), histogram->p50(), histogram->p90(), histogram->p99(),
                   histogram->p999(), histogram->max()})
-                row.push_back(cell(value, m.unit));
+                row.push_back(value_text(value, m.unit));
             row.emplace_back();
         } else {
             row.resize(8);
@@ -47,11 +43,9 @@ std::string measurements_table(const std::vector<const Measurement*>& measuremen
 }
 
 std::string peers_line(const GateRecord& record) {
-    std::vector<std::string> peers;
-    peers.reserve(record.peers.size());
-    for (const PeerRecord& peer : record.peers)
-        peers.push_back(peer.name + " " + peer.version);
-    return peers.empty() ? "" : "- Peers: " + markdown_escaped(strings::joined(peers)) + "\n";
+    const std::string peers = strings::joined(
+        record.peers, ", ", [](const PeerRecord& peer) { return peer.name + " " + peer.version; });
+    return peers.empty() ? "" : "- Peers: " + markdown_escaped(peers) + "\n";
 }
 
 std::string file_line(const StandingResult& result) {

@@ -2,7 +2,6 @@
 // Copyright the Promtact authors
 #include <algorithm>
 
-#include <promtact/base/text/format.hpp>
 #include <promtact/gates/freshness.hpp>
 
 namespace promtact::gates {
@@ -16,12 +15,6 @@ std::vector<std::string> folders_of(const GateRecord& record) {
     return folders;
 }
 
-Freshness stale(std::string reason) {
-    return {Freshness::State::stale, std::move(reason)};
-}
-
-} // namespace
-
 bool changes_answers(std::string_view path) {
     for (const std::string_view end :
          {".md", "_test.cpp", "_test_internal.hpp", "_fixture_internal.hpp", "_bench.cpp",
@@ -32,36 +25,15 @@ bool changes_answers(std::string_view path) {
     return true;
 }
 
-Freshness
-freshness_of(const GateRecord& record, std::span<const GateEntry> catalog, History& history) {
-    if (record.kind == RecordKind::gate) {
-        const auto entry = std::find_if(catalog.begin(), catalog.end(), [&](const GateEntry& e) {
-            return e.info->id == record.id;
-        });
-        if (entry == catalog.end()) return stale("the gate is gone");
-        if (entry->info->revision != record.revision) {
-            return stale(format_text(
-                "the gate is at revision {}, the result at {}", entry->info->revision,
-                record.revision));
-        }
-    }
-    const auto changed = history.changed_since(record.run.commit, folders_of(record));
-    if (!changed.has_value()) return {Freshness::State::unknown, "no history to compare with"};
-    for (const std::string& path : *changed)
-        if (changes_answers(path)) return stale(path + " changed since");
-    return {Freshness::State::current, ""};
-}
+} // namespace
 
-std::string to_string(const Freshness& freshness) {
-    switch (freshness.state) {
-    case Freshness::State::current:
-        return "current";
-    case Freshness::State::stale:
-        return "stale: " + freshness.reason;
-    case Freshness::State::unknown:
-        return "unknown: " + freshness.reason;
-    }
-    return "unknown";
+bool is_stale(const GateRecord& record, std::span<const GateEntry> catalog, History& history) {
+    const auto same_body = [&](const GateEntry& entry) {
+        return entry.info->id == record.id && entry.info->revision == record.revision;
+    };
+    if (record.kind == RecordKind::gate && std::ranges::none_of(catalog, same_body)) return true;
+    const auto changed = history.changed_since(record.run.commit, folders_of(record));
+    return changed && std::ranges::any_of(*changed, changes_answers);
 }
 
 } // namespace promtact::gates

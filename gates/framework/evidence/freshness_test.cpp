@@ -17,11 +17,10 @@ using fakes::catalog_of_two;
 using fakes::FakeHistory;
 using fakes::good_record;
 using testing::ElementsAre;
-using testing::HasSubstr;
 
 TEST(Freshness, LooksAtTheQualifiedUnitsAndTheGatesFolder) {
     FakeHistory history;
-    EXPECT_EQ(to_string(freshness_of(good_record(1), catalog_of_two, history)), "current");
+    EXPECT_FALSE(is_stale(good_record(1), catalog_of_two, history));
     EXPECT_THAT(history.asked, ElementsAre("uring", "gates/good", "gates/support"));
 }
 
@@ -30,22 +29,19 @@ TEST(Freshness, IgnoresWhatCannotChangeAnAnswer) {
     history.changed = {
         "uring/README.md", "uring/ring_test.cpp", "uring/writer_fixture_internal.hpp",
         "uring/corpus/x/1"};
-    EXPECT_EQ(to_string(freshness_of(good_record(1), catalog_of_two, history)), "current");
+    EXPECT_FALSE(is_stale(good_record(1), catalog_of_two, history));
     history.changed->push_back("uring/CMakeLists.txt");
-    EXPECT_EQ(
-        to_string(freshness_of(good_record(1), catalog_of_two, history)),
-        "stale: uring/CMakeLists.txt changed since");
+    EXPECT_TRUE(is_stale(good_record(1), catalog_of_two, history));
 }
 
 TEST(Freshness, FollowsTheRevisionOfTheGate) {
     FakeHistory history;
     GateRecord record = good_record(1);
     record.revision = 7;
-    EXPECT_THAT(
-        to_string(freshness_of(record, catalog_of_two, history)),
-        HasSubstr("the gate is at revision 1, the result at 7"));
+    EXPECT_TRUE(is_stale(record, catalog_of_two, history));
+    record = good_record(1);
     record.id = "gone";
-    EXPECT_THAT(to_string(freshness_of(record, catalog_of_two, history)), HasSubstr("is gone"));
+    EXPECT_TRUE(is_stale(record, catalog_of_two, history));
 }
 
 TEST(Accepted, RefusesWhatIsNoCampaignOrTwice) {

@@ -9,10 +9,6 @@ namespace promtact::gates {
 namespace machines {
 namespace {
 
-CampaignName name_of(const AcceptedCampaign& one) {
-    return {one.campaign.host, one.campaign.name};
-}
-
 std::string machine_of(const AcceptedCampaign& one) {
     return origin_of(one.campaign).machine;
 }
@@ -23,7 +19,7 @@ std::map<std::string, std::string>
 accepted_owners(const Evidence& candidates, const std::set<CampaignName>& accepted) {
     std::map<std::string, std::string> owners;
     for (const AcceptedCampaign& one : candidates.campaigns) {
-        if (!accepted.contains(name_of(one))) continue;
+        if (!accepted.contains(one.name())) continue;
         std::string& owner = owners[one.campaign.host];
         if (!machine_of(one).empty()) owner = machine_of(one);
     }
@@ -55,12 +51,12 @@ retire_host(Evidence& candidates, const std::set<CampaignName>& accepted, std::s
         return refuse("it is the machine that was measured last");
     std::set<CampaignName> retired;
     for (const AcceptedCampaign& one : candidates.campaigns) {
-        if (one.campaign.host == host && accepted.contains(name_of(one)) &&
+        if (one.campaign.host == host && accepted.contains(one.name()) &&
             (!same_name || machine_of(one) != successor))
-            retired.insert(name_of(one));
+            retired.insert(one.name());
     }
     std::erase_if(
-        candidates.campaigns, [&](const auto& one) { return retired.contains(name_of(one)); });
+        candidates.campaigns, [&](const auto& one) { return retired.contains(one.name()); });
     return retired;
 }
 
@@ -79,14 +75,13 @@ separate_machines(Evidence& candidates, const std::set<CampaignName>& accepted) 
             owners.try_emplace(one.campaign.host, machine).first->second == machine)
             continue;
         PROMTACT_ASSERT(check_host_name(host).has_value());
-        old_names[{host, one.campaign.name}] = name_of(one);
+        old_names[{host, one.campaign.name}] = one.name();
         one.campaign.host = one.campaign.facts.name = host;
     }
-    std::ranges::sort(candidates.campaigns, {}, name_of);
-    // An interrupted accept leaves a campaign under both names.
-    const auto same = [](const auto& a, const auto& b) { return name_of(a) == name_of(b); };
     std::vector<AcceptedCampaign>& all = candidates.campaigns;
-    all.erase(std::unique(all.begin(), all.end(), same), all.end());
+    std::ranges::sort(all, {}, &AcceptedCampaign::name);
+    // An interrupted accept leaves a campaign under both names.
+    all.erase(std::ranges::unique(all, {}, &AcceptedCampaign::name).begin(), all.end());
     return old_names;
 }
 

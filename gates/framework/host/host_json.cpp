@@ -5,6 +5,8 @@
 #include <promtact/base/text/json_writer.hpp>
 #include <promtact/gates/host_facts.hpp>
 
+#include "record/record_parts_internal.hpp"
+
 namespace promtact::gates {
 namespace {
 
@@ -88,8 +90,7 @@ class Write {
 
 std::vector<NamedFact> named_facts(const JsonValue* object, JsonProblems& problems) {
     std::vector<NamedFact> list;
-    if (object == nullptr) return list;
-    for (const JsonValue& child : object->children) {
+    for (const JsonValue& child : children_of(object)) {
         if (child.kind == JsonKind::text) {
             list.push_back({child.name, child.text});
         } else {
@@ -113,8 +114,7 @@ class Read {
         if (value == nullptr || value->kind != JsonKind::null) number = reader_.require_u64(name);
     }
     void operator()(std::string_view name, std::vector<std::string>& list) {
-        if (const JsonValue* array = reader_.require_array(name); array != nullptr)
-            list = string_items(*array, problems_);
+        list = texts_of(reader_.require_array(name), problems_);
     }
     void operator()(std::string_view name, std::vector<NamedFact>& list) {
         list = named_facts(reader_.require_object(name), problems_);
@@ -167,8 +167,7 @@ Result<HostFacts> host_facts_from_json(std::string_view text, std::string_view s
     require_printable(*root, problems);
     HostFacts facts;
     ObjectReader reader(*root, problems);
-    if (reader.require_string("schema") != host_schema)
-        reader.complain("schema", "must be \"" + std::string(host_schema) + "\"");
+    require_schema(reader, host_schema);
     facts.name = reader.require_string("name");
     if (const Result<void> named = check_host_name(facts.name); !named)
         reader.complain("name", named.error().context);

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
+#include <promtact/base/text.hpp>
 #include <promtact/base/text/format.hpp>
 #include <promtact/gates/host_facts.hpp>
 
@@ -68,9 +69,7 @@ std::string default_host_name(const MachineFacts& machine) {
                                  ? "container"
                              : machine.hypervisor != "none" ? "vm"
                                                             : "metal";
-    std::string cpu = slug_of(machine.cpu_model);
-    while (!cpu.empty() && cpu.back() == '-')
-        cpu.pop_back();
+    std::string cpu(strings::trimmed(slug_of(machine.cpu_model), "-"));
     if (cpu.empty()) cpu = "unknown";
     return format_text("{}-{}-{}cpu", kind, cpu, machine.cpus);
 }

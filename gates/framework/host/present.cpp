@@ -12,7 +12,8 @@
 #include <promtact/gates/standing.hpp>
 
 #include "host_text_internal.hpp"
-#include "limits/present_limits_internal.hpp"
+#include "limits/rules_internal.hpp"
+#include "verdict/check_kinds_internal.hpp"
 #include "verdict/findings_internal.hpp"
 
 namespace promtact::gates {
@@ -69,10 +70,19 @@ void add_readings(const fs::path& directory, std::span<const Check> more, HostVe
     }
     if (const auto defect = find_volume_defect(directory, true))
         verdict.add_reading(defect->checks.front());
-    PresentLimits limits = present_limits(directory, verdict.profile);
-    if (verdict.load) verdict.load->limit_to_cpus(limits.cpus_ppm);
-    for (Check& row : limits.checks) {
-        if (row.id == "io_limit") weigh_io_limit(verdict, limits.io, row);
+    const host_health::Host host{
+        .settings = host_health::read_settings(host_health::disks_below(directory)),
+        .limits = host_health::read_limits(directory),
+        .profile = verdict.profile,
+        .filesystem = inspect_storage(directory).mount.filesystem};
+    if (verdict.load) verdict.load->limit_to_cpus(host_health::usable_cpus_ppm(host));
+    // A running server may rightly have taken the free memory, and the others need the gate.
+    constexpr std::string_view left_out[] = {"free_memory", "file_operations", "clock_cost"};
+    for (Check& row : host_health::check_host(host)) {
+        if (row.result == CheckResult::not_run || std::ranges::contains(left_out, row.id) ||
+            kind_of_check(row.id).needs == CheckKind::Needs::duration)
+            continue;
+        if (row.id == "io_limit") weigh_io_limit(verdict, host.settings.io_rates, row);
         verdict.add_reading(std::move(row));
     }
     for (const Check& row : more) {

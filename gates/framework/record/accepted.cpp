@@ -9,14 +9,14 @@
 #include <promtact/gates/accepted.hpp>
 #include <promtact/gates/origin.hpp>
 
+#include "record_parts_internal.hpp"
+
 namespace promtact::gates {
 namespace {
 
 CampaignName read_entry(const JsonValue& item, JsonProblems& problems) {
     ObjectReader reader(item, problems);
-    CampaignName name;
-    name.host = reader.require_string("host");
-    name.campaign = reader.require_string("campaign");
+    CampaignName name{reader.require_string("host"), reader.require_string("campaign")};
     if (const Result<void> named = check_host_name(name.host); !named)
         reader.complain("host", named.error().context);
     if (!is_campaign_name(name.campaign))
@@ -34,16 +34,13 @@ accepted_from_json(std::string_view text, std::string_view source) {
     if (!root.has_value()) return problems.to_error(source);
     require_printable(*root, problems);
     ObjectReader reader(*root, problems);
-    if (reader.require_string("schema") != accepted_schema)
-        reader.complain("schema", "must be \"" + std::string(accepted_schema) + "\"");
+    require_schema(reader, accepted_schema);
     std::vector<CampaignName> accepted;
-    if (const JsonValue* list = reader.require_array("accepted"); list != nullptr) {
-        for (const JsonValue& item : list->children) {
-            CampaignName name = read_entry(item, problems);
-            if (std::find(accepted.begin(), accepted.end(), name) != accepted.end())
-                problems.add(item.at, name.host + "/" + name.campaign + " is listed twice");
-            accepted.push_back(std::move(name));
-        }
+    for (const JsonValue& item : children_of(reader.require_array("accepted"))) {
+        CampaignName name = read_entry(item, problems);
+        if (std::ranges::contains(accepted, name))
+            problems.add(item.at, name.host + "/" + name.campaign + " is listed twice");
+        accepted.push_back(std::move(name));
     }
     reader.finish();
     if (!problems.empty()) return problems.to_error(source);

@@ -3,7 +3,6 @@
 //
 // Reading campaigns. Everything is checked, since a reader of evidence has nothing else to go by.
 #include <algorithm>
-#include <map>
 #include <set>
 #include <sstream>
 #include <system_error>
@@ -27,11 +26,6 @@ namespace fs = std::filesystem;
 constexpr Bytes file_bytes_max{std::uint64_t{16} << 20};
 constexpr std::string_view report_file = "report.html";
 
-struct Sum {
-    std::string digest{};
-    std::string name{};
-};
-
 class Problems {
   public:
     void add(const std::string& line) { text_ += (text_.empty() ? "" : "\n") + line; }
@@ -50,8 +44,8 @@ bool is_plain_name(std::string_view name) {
 }
 
 // "<64 hex>  <name>" per line, as sha256sum(1) writes and checks it.
-std::vector<Sum> read_sums(const fs::path& path, Problems& problems) {
-    std::vector<Sum> sums;
+std::vector<CheckedFile> read_sums(const fs::path& path, Problems& problems) {
+    std::vector<CheckedFile> sums;
     const Result<std::string> text = read_text_file(path, file_bytes_max);
     if (!text) {
         problems.add(describe(text.error()));
@@ -67,7 +61,7 @@ std::vector<Sum> read_sums(const fs::path& path, Problems& problems) {
             problems.add(place + "must be 64 hexadecimal digits, two spaces and a file name");
             continue;
         }
-        Sum sum{line.substr(0, 64), line.substr(66)};
+        CheckedFile sum{.name = line.substr(66), .sha256 = line.substr(0, 64)};
         if (!is_plain_name(sum.name) || !seen.insert(sum.name).second) {
             problems.add(place + "file name is not allowed or appears twice");
         } else {
@@ -77,25 +71,8 @@ std::vector<Sum> read_sums(const fs::path& path, Problems& problems) {
     return sums;
 }
 
-std::map<std::string, std::string>
-read_files(const fs::path& directory, const std::vector<Sum>& sums, Problems& problems) {
-    std::map<std::string, std::string> texts;
-    for (const Sum& sum : sums) {
-        // People move the report, for example into a ticket.
-        if (sum.name == report_file && file_kind(directory / sum.name) == FileKind::absent)
-            continue;
-        Result<std::string> text = read_listed_file(directory, {sum.name, sum.digest});
-        if (text) {
-            texts[sum.name] = std::move(*text);
-        } else {
-            problems.add(text.error().context);
-        }
-    }
-    return texts;
-}
-
 void find_strangers(
-    const fs::path& campaign, const fs::path& inside, const std::vector<Sum>& sums,
+    const fs::path& campaign, const fs::path& inside, const std::vector<CheckedFile>& sums,
     Problems& problems) {
     const auto names = list_directory(campaign / inside);
     if (!names) return problems.add(describe(names.error()));
@@ -105,9 +82,7 @@ void find_strangers(
         std::error_code ignored;
         if (fs::is_symlink(fs::symlink_status(campaign / name, ignored)) ||
             file_kind(campaign / name) != FileKind::directory) {
-            const bool listed = std::any_of(sums.begin(), sums.end(), [&](const Sum& sum) {
-                return sum.name == name.string();
-            });
+            const bool listed = std::ranges::contains(sums, name.string(), &CheckedFile::name);
             // What a file manager or an editor leaves behind cannot be taken for a result.
             if (!listed && is_plain_name(file) && file.ends_with(".json"))
                 problems.add((campaign / name).string() + ": is not listed in SHA256SUMS");
@@ -117,15 +92,24 @@ void find_strangers(
     }
 }
 
-void read_record(
-    const std::string& text, const std::string& place, const std::string& stem,
-    const std::string& host_reference, Campaign& campaign, Problems& problems) {
-    Result<GateRecord> record = gate_record_from_json(text, place);
-    if (!record) return problems.add(record.error().context);
-    if (record->id != stem) problems.add(place + ": holds the result of " + record->id);
-    if (record->host != host_reference)
-        problems.add(place + ": was taken on another host than its host.json describes");
-    campaign.records.push_back(std::move(*record));
+// Returns the listed files that are intact.
+std::vector<CheckedFile>
+read_files(const fs::path& directory, const std::vector<CheckedFile>& sums, Problems& problems) {
+    std::vector<CheckedFile> files;
+    for (const CheckedFile& sum : sums) {
+        // People move the report, for example into a ticket.
+        if (sum.name == report_file && file_kind(directory / sum.name) == FileKind::absent)
+            continue;
+        if (Result<std::string> text = read_listed_file(directory, sum)) {
+            files.push_back({sum.name, sum.sha256, std::move(*text)});
+        } else {
+            problems.add(text.error().context);
+        }
+    }
+    find_strangers(directory, "", sums, problems);
+    if (!std::ranges::contains(files, "host.json", &CheckedFile::name))
+        problems.add(directory.string() + ": has no intact host.json");
+    return files;
 }
 
 // The gate whose result a file of that name holds; empty for any other file.
@@ -137,14 +121,35 @@ std::string_view gate_of(std::string_view file) {
     return file.substr(0, file.size() - ending.size());
 }
 
+void read_results(
+    const fs::path& directory, std::span<const CheckedFile> files, const CheckedFile& host,
+    Campaign& campaign, Problems& problems) {
+    for (const CheckedFile& file : files) {
+        if (file.name == report_file) campaign.has_report = true;
+        if (file.name == host_verdict_file) campaign.stored_verdict = file.text;
+        if (file.name == run_summary_file) campaign.stored_summary = file.text;
+        const std::string_view gate = gate_of(file.name);
+        if (gate.empty()) continue;
+        const std::string place = (directory / file.name).string();
+        Result<GateRecord> record = gate_record_from_json(file.text, place);
+        if (!record) {
+            problems.add(record.error().context);
+            continue;
+        }
+        if (record->id != gate) problems.add(place + ": holds the result of " + record->id);
+        if (record->host != "host.json#sha256:" + host.sha256)
+            problems.add(place + ": was taken on another host than its host.json describes");
+        campaign.records.push_back(std::move(*record));
+    }
+}
+
 /// Folders that may hold campaigns; none when that cannot be told.
 std::vector<std::string> host_folders(const fs::path& hosts) {
-    auto names = list_directory(hosts);
-    if (!names) return {};
-    std::erase_if(*names, [&](const std::string& name) {
+    std::vector<std::string> names = list_directory(hosts).value_or({});
+    std::erase_if(names, [&](const std::string& name) {
         return !check_host_name(name) || file_kind(hosts / name) != FileKind::directory;
     });
-    return std::move(*names);
+    return names;
 }
 
 } // namespace
@@ -179,43 +184,24 @@ Result<Campaign> load_campaign(const fs::path& directory) {
     campaign.host = folder.parent_path().filename();
     if (!is_campaign_name(campaign.name))
         problems.add(directory.string() + ": is not named <UTC>-<commit>");
-    const std::vector<Sum> sums = read_sums(directory / "SHA256SUMS", problems);
+    const std::vector<CheckedFile> sums = read_sums(directory / "SHA256SUMS", problems);
     if (!problems.empty()) return problems.error();
-    const std::map<std::string, std::string> texts = read_files(directory, sums, problems);
-    find_strangers(directory, "", sums, problems);
-    const auto host = texts.find("host.json");
-    if (host == texts.end()) {
-        problems.add(directory.string() + ": has no intact host.json");
-        return problems.error();
-    }
-    Result<HostFacts> facts =
-        host_facts_from_json(host->second, (directory / "host.json").string());
+    const std::vector<CheckedFile> files = read_files(directory, sums, problems);
+    const auto host = std::ranges::find(files, "host.json", &CheckedFile::name);
+    if (host == files.end()) return problems.error();
+    Result<HostFacts> facts = host_facts_from_json(host->text, (directory / "host.json").string());
     if (!facts) problems.add(facts.error().context);
     if (facts) campaign.facts = std::move(*facts);
     if (facts && campaign.facts.name != campaign.host)
         problems.add(directory.string() + ": host.json names " + campaign.facts.name);
-    campaign.has_report = texts.contains(std::string(report_file));
-    const std::string reference = "host.json#sha256:" + to_hex(sha256(host->second));
-    for (const Sum& sum : sums) {
-        const auto text = texts.find(sum.name);
-        if (text != texts.end() && sum.name == host_verdict_file)
-            campaign.stored_verdict = text->second;
-        if (text != texts.end() && sum.name == run_summary_file)
-            campaign.stored_summary = text->second;
-        if (text == texts.end() || gate_of(sum.name).empty()) continue;
-        read_record(
-            text->second, (directory / sum.name).string(), fs::path(sum.name).stem(), reference,
-            campaign, problems);
-    }
+    read_results(directory, files, *host, campaign, problems);
     if (!problems.empty()) return problems.error();
     return campaign;
 }
 
 Result<std::vector<CheckedFile>> list_campaign_files(const fs::path& directory) {
     Problems problems;
-    std::vector<CheckedFile> files;
-    for (Sum& sum : read_sums(directory / "SHA256SUMS", problems))
-        files.push_back({std::move(sum.name), std::move(sum.digest)});
+    std::vector<CheckedFile> files = read_sums(directory / "SHA256SUMS", problems);
     if (!problems.empty()) return problems.error();
     return files;
 }
@@ -233,19 +219,11 @@ bool is_result(const CheckedFile& file) {
 }
 
 Result<std::vector<CheckedFile>> read_campaign_files(const fs::path& directory) {
+    PROMTACT_TRY_ASSIGN(std::vector<CheckedFile> sums, list_campaign_files(directory));
+    std::erase_if(sums, [](const CheckedFile& sum) { return sum.name == report_file; });
     Problems problems;
-    std::vector<Sum> sums = read_sums(directory / "SHA256SUMS", problems);
+    std::vector<CheckedFile> files = read_files(directory, sums, problems);
     if (!problems.empty()) return problems.error();
-    std::erase_if(sums, [](const Sum& sum) { return sum.name == report_file; });
-    std::map<std::string, std::string> texts = read_files(directory, sums, problems);
-    find_strangers(directory, "", sums, problems);
-    if (!texts.contains("host.json"))
-        problems.add(directory.string() + ": has no intact host.json");
-    if (!problems.empty()) return problems.error();
-    std::vector<CheckedFile> files;
-    files.reserve(sums.size());
-    for (const Sum& sum : sums)
-        files.push_back({sum.name, sum.digest, std::move(texts.at(sum.name))});
     return files;
 }
 
@@ -257,14 +235,7 @@ Result<Campaign> parse_campaign(const fs::path& directory, std::span<const Check
         campaign.facts, host_facts_from_json(host->text, (directory / host->name).string()));
     campaign.host = campaign.facts.name;
     Problems problems;
-    for (const CheckedFile& file : files) {
-        if (file.name == host_verdict_file) campaign.stored_verdict = file.text;
-        const std::string gate(gate_of(file.name));
-        if (gate.empty()) continue;
-        read_record(
-            file.text, (directory / file.name).string(), gate, "host.json#sha256:" + host->sha256,
-            campaign, problems);
-    }
+    read_results(directory, files, *host, campaign, problems);
     if (!problems.empty()) return problems.error();
     return campaign;
 }
@@ -272,9 +243,7 @@ Result<Campaign> parse_campaign(const fs::path& directory, std::span<const Check
 std::vector<CampaignName> list_campaigns(const fs::path& hosts) {
     std::vector<CampaignName> names;
     for (const std::string& host : host_folders(hosts)) {
-        const auto campaigns = list_directory(hosts / host);
-        if (!campaigns) continue;
-        for (const std::string& campaign : *campaigns)
+        for (const std::string& campaign : list_directory(hosts / host).value_or({}))
             if (is_campaign_name(campaign)) names.push_back({host, campaign});
     }
     return names;

@@ -176,7 +176,7 @@ Result<fs::path> CampaignWriter::finish(std::int64_t started, std::string_view c
             if (errno == EEXIST) continue;
             return Error::from_errno(errno, "rename to " + target.string());
         }
-        directory_.release();
+        directory_.disown();
         made_ = {};
         kill_point();
         PROMTACT_TRY(sync_directory(folder));

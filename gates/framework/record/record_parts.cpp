@@ -15,8 +15,6 @@ template <class... Cases>
 struct Overloaded : Cases... {
     using Cases::operator()...;
 };
-template <class... Cases>
-Overloaded(Cases...) -> Overloaded<Cases...>;
 
 void write_histogram(JsonWriter& json, const Histogram& histogram) {
     json.field("count", histogram.count());
@@ -82,17 +80,14 @@ Histogram read_histogram(ObjectReader& reader, LiftedBuckets& lifted, JsonProble
 
 Measurement read_measurement(const JsonValue& item, LiftedBuckets& lifted, JsonProblems& problems) {
     ObjectReader reader(item, problems);
-    Measurement measurement;
-    measurement.name = reader.require_string("name");
-    measurement.unit = reader.require_string("unit");
-    measurement.method = reader.require_string("method");
+    Measurement measurement{
+        reader.require_string("name"), reader.require_string("unit"),
+        reader.require_string("method")};
     if (item.find("value") != nullptr) {
         measurement.value = Scalar{reader.require_u64("value")};
     } else if (item.find("numerator") != nullptr) {
-        Ratio ratio;
-        ratio.numerator = reader.require_u64("numerator");
-        ratio.denominator = reader.require_u64("denominator", 1);
-        measurement.value = ratio;
+        measurement.value =
+            Ratio{reader.require_u64("numerator"), reader.require_u64("denominator", 1)};
     } else {
         measurement.value = read_histogram(reader, lifted, problems);
     }
@@ -138,8 +133,7 @@ void write_measurements(JsonWriter& json, const std::vector<Measurement>& measur
 
 std::vector<Parameter> read_parameters(const JsonValue* object, JsonProblems& problems) {
     std::vector<Parameter> parameters;
-    if (object == nullptr) return parameters;
-    for (const JsonValue& child : object->children) {
+    for (const JsonValue& child : children_of(object)) {
         if (child.kind == JsonKind::integer && !child.negative) {
             parameters.push_back({child.name, child.integer});
         } else if (child.kind == JsonKind::text) {
@@ -157,9 +151,8 @@ std::vector<Parameter> read_parameters(const JsonValue* object, JsonProblems& pr
 std::vector<Measurement>
 read_measurements(const JsonValue* array, LiftedBuckets& lifted, JsonProblems& problems) {
     std::vector<Measurement> measurements;
-    if (array == nullptr) return measurements;
     std::set<std::string> names;
-    for (const JsonValue& item : array->children) {
+    for (const JsonValue& item : children_of(array)) {
         measurements.push_back(read_measurement(item, lifted, problems));
         if (!names.insert(measurements.back().name).second)
             problems.add(item.at, "measurement \"" + measurements.back().name + "\" appears twice");

@@ -6,6 +6,7 @@
 
 #include <promtact/base/clock.hpp>
 #include <promtact/base/numbers.hpp>
+#include <promtact/base/text.hpp>
 #include <promtact/gates/record.hpp>
 
 #include "record_parts_internal.hpp"
@@ -23,18 +24,12 @@ bool one_of(std::string_view text, std::initializer_list<std::string_view> words
     return std::find(words.begin(), words.end(), text) != words.end();
 }
 
-std::vector<std::string> texts(const JsonValue* array, JsonProblems& problems) {
-    return array == nullptr ? std::vector<std::string>{} : string_items(*array, problems);
-}
-
 Verdict read_verdict(ObjectReader& reader, std::string_view name) {
     const std::string word = reader.require_string(name);
     const std::optional<Verdict> verdict = verdict_from(word);
     if (!verdict.has_value() && !word.empty()) {
         reader.complain(
-            name, "\"" + word +
-                      "\" is not a verdict (pass, fail, unsupported, denied, "
-                      "blocked, error, vacuous)");
+            name, "\"" + word + "\" is not a verdict (" + strings::joined(verdict_names) + ")");
     }
     return verdict.value_or(Verdict::error);
 }
@@ -43,10 +38,8 @@ void read_gate(const JsonValue* object, GateRecord& record, JsonProblems& proble
     if (object == nullptr) return;
     ObjectReader reader(*object, problems);
     record.id = reader.require_string("id");
-    const bool named =
-        !record.id.empty() &&
-        record.id.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789_") == std::string::npos;
-    if (!named && !record.id.empty()) reader.complain("id", "may hold a-z, 0-9 and _ only");
+    if (record.id.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789_") != std::string::npos)
+        reader.complain("id", "may hold a-z, 0-9 and _ only");
     record.revision = reader.require_u64("revision", 1);
     record.tier = reader.require_string("tier");
     if (!one_of(record.tier, {"kernel", "storage", "network", "protocol", "model"}))
@@ -55,8 +48,8 @@ void read_gate(const JsonValue* object, GateRecord& record, JsonProblems& proble
     if (!one_of(record.gate_class, {"quick", "full"}))
         reader.complain("class", "must be quick or full");
     record.title = reader.require_string("title");
-    record.qualifies = texts(reader.require_array("qualifies"), problems);
-    record.requires_gates = texts(reader.require_array("requires"), problems);
+    record.qualifies = texts_of(reader.require_array("qualifies"), problems);
+    record.requires_gates = texts_of(reader.require_array("requires"), problems);
     reader.finish();
 }
 
@@ -76,11 +69,9 @@ std::optional<ControlRecord> read_control(const JsonValue* value, JsonProblems& 
 BuildRecord read_build(const JsonValue* object, JsonProblems& problems) {
     if (object == nullptr) return {};
     ObjectReader reader(*object, problems);
-    BuildRecord build;
-    build.preset = reader.require_string("preset");
-    build.compiler = reader.require_string("compiler");
-    build.flags = reader.require_string("flags");
-    build.assertions = reader.require_bool("assertions");
+    BuildRecord build{
+        reader.require_string("preset"), reader.require_string("compiler"),
+        reader.require_string("flags"), reader.require_bool("assertions")};
     reader.finish();
     return build;
 }
@@ -97,7 +88,7 @@ RunRecord read_run(const JsonValue* object, JsonProblems& problems) {
     if (run.commit != "unknown" && !is_hex(run.commit, 40))
         reader.complain("commit", "must be 40 hexadecimal digits or \"unknown\"");
     run.dirty = reader.require_bool("dirty");
-    run.command = texts(reader.require_array("command"), problems);
+    run.command = texts_of(reader.require_array("command"), problems);
     run.build = read_build(reader.require_object("build"), problems);
     const std::string seed = reader.require_string("seed");
     const Result<std::uint64_t> number = parse_seed(seed);
@@ -114,26 +105,19 @@ RunRecord read_run(const JsonValue* object, JsonProblems& problems) {
 
 std::vector<PeerRecord> read_peers(const JsonValue* array, JsonProblems& problems) {
     std::vector<PeerRecord> peers;
-    if (array == nullptr) return peers;
-    for (const JsonValue& item : array->children) {
+    for (const JsonValue& item : children_of(array)) {
         ObjectReader reader(item, problems);
-        PeerRecord peer;
-        peer.name = reader.require_string("name");
-        peer.version = reader.require_string("version");
+        peers.push_back({reader.require_string("name"), reader.require_string("version")});
         reader.finish();
-        peers.push_back(std::move(peer));
     }
     return peers;
 }
 
 std::vector<SampleSeries> read_samples(const JsonValue* array, JsonProblems& problems) {
     std::vector<SampleSeries> samples;
-    if (array == nullptr) return samples;
-    for (const JsonValue& item : array->children) {
+    for (const JsonValue& item : children_of(array)) {
         ObjectReader reader(item, problems);
-        SampleSeries series;
-        series.name = reader.require_string("name");
-        series.unit = reader.require_string("unit");
+        SampleSeries series{reader.require_string("name"), reader.require_string("unit")};
         if (const JsonValue* values = reader.require_array("values"); values != nullptr)
             series.values = unsigned_items(*values, problems);
         reader.finish();
@@ -173,8 +157,7 @@ void check_record(ObjectReader& reader, const GateRecord& record) {
 
 void read_root(
     ObjectReader& reader, GateRecord& record, LiftedBuckets& lifted, JsonProblems& problems) {
-    if (reader.require_string("schema") != gate_result_schema)
-        reader.complain("schema", "must be \"" + std::string(gate_result_schema) + "\"");
+    require_schema(reader, gate_result_schema);
     record.kind = read_kind(reader);
     read_gate(reader.require_object("gate"), record, problems);
     record.verdict = read_verdict(reader, "verdict");
@@ -195,7 +178,7 @@ void read_root(
     record.samples = read_samples(reader.require_array("samples"), problems);
     record.establishes = reader.require_string("establishes");
     record.does_not_establish = reader.require_string("does_not_establish");
-    record.notes = texts(reader.require_array("notes"), problems);
+    record.notes = texts_of(reader.require_array("notes"), problems);
     read_rows(reader, record, problems);
     stored_rows::migrate(record);
 }
@@ -221,7 +204,7 @@ GateReport read_report(ObjectReader& reader, JsonProblems& problems) {
     LiftedBuckets none;
     report.measurements = read_measurements(reader.require_array("measurements"), none, problems);
     report.samples = read_samples(reader.optional_array("samples"), problems);
-    report.notes = texts(reader.require_array("notes"), problems);
+    report.notes = texts_of(reader.require_array("notes"), problems);
     read_rows(reader, report, problems);
     return report;
 }

@@ -3,6 +3,7 @@
 //
 // Which directory the gates examine by default, and where their results are.
 #include <algorithm>
+#include <ranges>
 #include <system_error>
 
 #include <promtact/base/os/env.hpp>
@@ -49,15 +50,11 @@ std::vector<fs::path> result_folders(std::string_view named) {
         for (const fs::path& linked : linked_results())
             add_result_folder(folders, linked);
     }
-    for (std::size_t at = 0; at < text.size();) {
-        const std::size_t end = std::min(text.find(':', at), text.size());
-        const fs::path folder = text.substr(at, end - at);
+    for (const auto part : std::views::split(text, ':')) {
+        if (part.empty()) continue;
+        const fs::path folder = std::string_view(part);
         std::error_code error;
-        if (end > at) {
-            folders.push_back(
-                fs::is_directory(folder / "hosts", error) ? folder / "hosts" : folder);
-        }
-        at = end + 1;
+        folders.push_back(fs::is_directory(folder / "hosts", error) ? folder / "hosts" : folder);
     }
     return folders;
 }

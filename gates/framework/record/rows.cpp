@@ -9,6 +9,7 @@
 #include <promtact/base/text.hpp>
 #include <promtact/gates/gate.hpp>
 
+#include "record_parts_internal.hpp"
 #include "rows_internal.hpp"
 
 namespace promtact::gates {
@@ -80,9 +81,7 @@ void write(JsonWriter& json, const std::optional<CarriedLoad>& load) {
 
 std::vector<Check> read_checks(ObjectReader& owner, JsonProblems& problems) {
     std::vector<Check> all;
-    const JsonValue* array = owner.optional_array("checks");
-    if (array == nullptr) return all;
-    for (const JsonValue& item : array->children) {
+    for (const JsonValue& item : children_of(owner.optional_array("checks"))) {
         ObjectReader row(item, problems);
         all.push_back(
             {row.require_string("check"), row.require_string("title"), row.require_string("value"),
@@ -95,13 +94,10 @@ std::vector<Check> read_checks(ObjectReader& owner, JsonProblems& problems) {
 
 std::vector<Diagnosis> read_diagnoses(ObjectReader& owner, JsonProblems& problems) {
     std::vector<Diagnosis> all;
-    const JsonValue* array = owner.optional_array("diagnoses");
-    if (array == nullptr) return all;
-    for (const JsonValue& item : array->children) {
+    for (const JsonValue& item : children_of(owner.optional_array("diagnoses"))) {
         ObjectReader reader(item, problems);
         const auto lines = [&](std::string_view name) {
-            const JsonValue* list = reader.require_array(name);
-            return list == nullptr ? std::vector<std::string>{} : string_items(*list, problems);
+            return texts_of(reader.require_array(name), problems);
         };
         all.push_back(
             {cause_from(reader.require_string("cause")).value_or(Cause::unexplained),

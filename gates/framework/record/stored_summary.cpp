@@ -9,6 +9,7 @@
 #include <promtact/base/text.hpp>
 #include <promtact/gates/run_summary.hpp>
 
+#include "record_parts_internal.hpp"
 #include "rows_internal.hpp"
 #include "stored_verdict_internal.hpp"
 
@@ -18,7 +19,6 @@ namespace {
 
 constexpr std::string_view schema = "promtact.run-summary/1";
 // Each is in the order of its enumerators.
-constexpr std::array<std::string_view, 4> answers{"yes", "untested", "unknown", "no"};
 constexpr std::array<std::string_view, 3> bulks{"none", "stream", "full"};
 constexpr std::array<std::string_view, 3> reaches{"profile", "filesystem", "drive"};
 constexpr std::pair<const char*, std::string Place::*> place_texts[] = {
@@ -37,11 +37,6 @@ Enum read_word(ObjectReader& reader, const char* name, std::span<const std::stri
     if (found != words.end()) return static_cast<Enum>(found - words.begin());
     reader.complain(name, "must be one of " + strings::joined(words));
     return {};
-}
-
-std::vector<std::string> read_list(ObjectReader& reader, const char* name, JsonProblems& problems) {
-    const JsonValue* array = reader.require_array(name);
-    return array == nullptr ? std::vector<std::string>{} : string_items(*array, problems);
 }
 
 } // namespace
@@ -84,37 +79,32 @@ std::string to_json(const RunSummary& summary) {
 }
 
 Result<RunSummary> run_summary_from_json(std::string_view text, std::string_view source) {
-    using stored_summary::answers;
-    using stored_summary::read_list;
     using stored_summary::read_word;
     JsonProblems problems;
     const std::optional<JsonValue> root = parse_json(text, problems);
     if (!root) return problems.to_error(source);
     ObjectReader reader(*root, problems);
-    if (reader.require_string("schema") != stored_summary::schema)
-        reader.complain("schema", "must be \"" + std::string(stored_summary::schema) + "\"");
+    require_schema(reader, stored_summary::schema);
     RunSummary summary{.sequence = reader.require_u64("sequence", 0, INT64_MAX)};
     for (const auto& [name, field] : stored_summary::place_texts)
         summary.place.*field = reader.require_string(name);
-    summary.place.drives = read_list(reader, "drives", problems);
+    summary.place.drives = texts_of(reader.require_array("drives"), problems);
     summary.profile = stored_verdict::read_profile(reader.require_object("profile"), problems);
     summary.load = {
         reader.require_u64("duration_ns"), reader.require_bool("full_class"),
         read_word<Bulk>(reader, "bulk_io", stored_summary::bulks), reader.require_u64("blocks")};
-    summary.answer = read_word<Fitness>(reader, "answer", answers);
+    summary.answer = read_word<Fitness>(reader, "answer", fitness_names);
     summary.reach = read_word<Reach>(reader, "reach", stored_summary::reaches);
     summary.snapshot_bytes = reader.require_u64("snapshot_bytes");
-    summary.gates = read_list(reader, "gates", problems);
+    summary.gates = texts_of(reader.require_array("gates"), problems);
     std::ranges::sort(summary.gates);
-    summary.checks = read_list(reader, "checks", problems);
-    summary.power_cut = read_word<Fitness>(reader, "plug_pull", answers);
-    if (const JsonValue* paths = reader.require_array("paths")) {
-        for (const JsonValue& item : paths->children) {
-            ObjectReader path(item, problems);
-            summary.paths.push_back(
-                {path.require_string("listener"), read_word<Fitness>(path, "answer", answers),
-                 path.require_bool("damages")});
-        }
+    summary.checks = texts_of(reader.require_array("checks"), problems);
+    summary.power_cut = read_word<Fitness>(reader, "plug_pull", fitness_names);
+    for (const JsonValue& item : children_of(reader.require_array("paths"))) {
+        ObjectReader path(item, problems);
+        summary.paths.push_back(
+            {path.require_string("listener"), read_word<Fitness>(path, "answer", fitness_names),
+             path.require_bool("damages")});
     }
     summary.command = reader.require_string("command");
     summary.path_command = reader.require_string("path_command");

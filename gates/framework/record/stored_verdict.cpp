@@ -1,9 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
+#include <algorithm>
+
 #include <promtact/base/clock.hpp>
 #include <promtact/base/json_reader.hpp>
 #include <promtact/gates/run_summary.hpp>
 
+#include "record_parts_internal.hpp"
 #include "rows_internal.hpp"
 #include "stored_verdict_internal.hpp"
 
@@ -14,15 +17,12 @@ namespace {
 constexpr std::string_view schema = "promtact.host-verdict/1";
 
 Assessment read_assessment(ObjectReader& reader) {
-    const std::string word = reader.require_string("answer");
-    Assessment assessment{Fitness::unknown, reader.require_string("reason")};
-    for (const Fitness answer : {Fitness::yes, Fitness::untested, Fitness::unknown, Fitness::no}) {
-        if (word != to_string(answer)) continue;
-        assessment.answer = answer;
-        return assessment;
-    }
+    const auto* word = std::ranges::find(fitness_names, reader.require_string("answer"));
+    std::string reason = reader.require_string("reason");
+    if (word != fitness_names.end())
+        return {static_cast<Fitness>(word - fitness_names.begin()), std::move(reason)};
     reader.complain("answer", "must be yes, no, unknown or untested");
-    return assessment;
+    return {Fitness::unknown, std::move(reason)};
 }
 
 MetricValues
@@ -53,9 +53,7 @@ void read_network(const JsonValue* object, HostVerdict& verdict, JsonProblems& p
     if (object == nullptr) return;
     ObjectReader network(*object, problems);
     verdict.network = read_assessment(network);
-    const JsonValue* paths = network.require_array("paths");
-    if (paths == nullptr) return;
-    for (const JsonValue& item : paths->children) {
+    for (const JsonValue& item : children_of(network.require_array("paths"))) {
         ObjectReader reader(item, problems);
         PathVerdict& path = verdict.paths.emplace_back();
         path.address = reader.require_string("address");
@@ -65,18 +63,15 @@ void read_network(const JsonValue* object, HostVerdict& verdict, JsonProblems& p
             reader.complain("answer", "of a path must be yes, no or unknown");
         if (path.fitness.answer > verdict.network.answer)
             reader.complain("answer", "is worse than that of the network");
-        if (const JsonValue* warnings = reader.require_array("warnings"))
-            path.warnings = string_items(*warnings, problems);
+        path.warnings = texts_of(reader.require_array("warnings"), problems);
         path.metrics = read_metrics(reader, path_metrics, problems);
     }
 }
 
 // Earlier releases stored fewer of these.
 void read_checks(ObjectReader& root, HostVerdict& verdict, JsonProblems& problems) {
-    if (const JsonValue* warnings = root.optional_array("warnings"))
-        verdict.warnings = string_items(*warnings, problems);
-    if (const JsonValue* waived = root.optional_array("waived"))
-        verdict.waived = string_items(*waived, problems);
+    verdict.warnings = texts_of(root.optional_array("warnings"), problems);
+    verdict.waived = texts_of(root.optional_array("waived"), problems);
     verdict.advice = root.optional_string("advice").value_or("");
     verdict.checks = stored_rows::read_checks(root, problems);
     verdict.diagnoses = stored_rows::read_diagnoses(root, problems);
@@ -196,19 +191,16 @@ Result<StoredVerdict> stored_verdict_from_json(std::string_view text, std::strin
     const std::optional<JsonValue> root = parse_json(text, problems);
     if (!root) return problems.to_error(source);
     ObjectReader reader(*root, problems);
-    if (reader.require_string("schema") != stored_verdict::schema)
-        reader.complain("schema", "must be \"" + std::string(stored_verdict::schema) + "\"");
+    require_schema(reader, stored_verdict::schema);
     StoredVerdict stored{.results_sha256 = reader.require_string("results_sha256")};
     HostVerdict& verdict = stored.verdict;
     verdict.kernel = reader.require_string("kernel");
     stored_verdict::read_disk(reader.require_object("disk"), verdict, problems);
     stored_verdict::read_network(reader.require_object("network"), verdict, problems);
-    if (const JsonValue* gates = reader.require_array("failed_gates")) {
-        for (const JsonValue& item : gates->children) {
-            ObjectReader gate(item, problems);
-            verdict.failed_gates.push_back(
-                {gate.require_string("id"), stored_verdict::read_assessment(gate)});
-        }
+    for (const JsonValue& item : children_of(reader.require_array("failed_gates"))) {
+        ObjectReader gate(item, problems);
+        verdict.failed_gates.push_back(
+            {gate.require_string("id"), stored_verdict::read_assessment(gate)});
     }
     verdict.profile = stored_verdict::read_profile(reader.optional_object("profile"), problems);
     verdict.safe_snapshot_bytes = reader.optional_u64("safe_snapshot_bytes").value_or(0);

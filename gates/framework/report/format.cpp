@@ -17,11 +17,8 @@ std::string three_digits(std::uint64_t value, std::uint64_t divisor) {
     // In units of divisor / scale, rounded half up.
     const std::uint64_t step = divisor / scale;
     const std::uint64_t scaled = value / step + (value % step * 2 >= step ? 1 : 0);
-    std::string text = std::to_string(scaled / scale);
-    if (decimals == 0) return text;
-    std::string rest = std::to_string(scaled % scale);
-    rest.insert(0, decimals - rest.size(), '0');
-    return text + "." + rest;
+    if (decimals == 0) return std::to_string(scaled);
+    return format_text("{}.{:0{}}", scaled / scale, scaled % scale, decimals);
 }
 
 } // namespace
@@ -48,8 +45,7 @@ std::string value_text(std::uint64_t value, std::string_view unit) {
     if (unit == "operations_per_second") return grouped(value) + " operations/s";
     if (unit == "ppm") {
         const std::uint64_t hundredths = value / 100 + (value % 100 >= 50 ? 1 : 0);
-        const std::string rest = std::to_string(hundredths % 100);
-        return format_text("{}.{}{} %", hundredths / 100, rest.size() == 1 ? "0" : "", rest);
+        return format_text("{}.{:02} %", hundredths / 100, hundredths % 100);
     }
     if (unit.empty() || unit == "count") return grouped(value);
     std::string name(unit);
@@ -59,28 +55,12 @@ std::string value_text(std::uint64_t value, std::string_view unit) {
 
 std::string ratio_text(std::uint64_t numerator, std::uint64_t denominator) {
     if (denominator == 0) return "n/a";
-    const std::uint64_t whole = numerator / denominator;
-    std::uint64_t rest = numerator % denominator;
-    std::uint64_t thousandths = 0;
-    // Long division, since rest * 1000 may not fit. One digit more decides the rounding.
-    for (int digit = 0; digit < 4; ++digit) {
-        std::uint64_t quotient = 0;
-        std::uint64_t next = 0; // rest * 10 modulo denominator, by ten additions
-        for (int i = 0; i < 10; ++i) {
-            if (next >= denominator - rest) {
-                next -= denominator - rest;
-                ++quotient;
-            } else {
-                next += rest;
-            }
-        }
-        rest = next;
-        thousandths = thousandths * 10 + quotient;
-    }
-    thousandths = thousandths / 10 + (thousandths % 10 >= 5 ? 1 : 0);
-    std::string decimals = std::to_string(thousandths % 1000);
-    decimals.insert(0, 3 - decimals.size(), '0');
-    return format_text("{}.{}", whole + thousandths / 1000, decimals);
+    __extension__ using Wide = unsigned __int128;
+    // One digit more decides the rounding.
+    const Wide digits = Wide{numerator % denominator} * 10'000 / denominator;
+    const auto thousandths = static_cast<std::uint64_t>((digits + 5) / 10);
+    return format_text(
+        "{}.{:03}", numerator / denominator + thousandths / 1000, thousandths % 1000);
 }
 
 std::string measurement_text(const Measurement& measurement) {

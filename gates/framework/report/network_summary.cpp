@@ -28,8 +28,7 @@ std::uint64_t round_trip_loss_ppm(std::uint64_t out_ppm, std::uint64_t back_ppm)
 
 template <class Value>
 Value measured(const GateRecord& record, const std::string& name) {
-    const Measurement* found = find_measurement(record.measurements, name);
-    const Value* value = found == nullptr ? nullptr : std::get_if<Value>(&found->value);
+    const Value* value = measured_as<Value>(record.measurements, name);
     return value == nullptr ? Value{} : *value;
 }
 
@@ -292,8 +291,7 @@ std::vector<NamedFact> PeerSummary::lines() const {
         rows.push_back({verdict == Verdict::fail ? "FAILED" : "ERROR", reason});
     for (std::string& warning : warnings())
         rows.push_back({"WARNING", std::move(warning)});
-    for (NamedFact& row : network_summary::measured_lines(*this))
-        rows.push_back(std::move(row));
+    rows.append_range(network_summary::measured_lines(*this));
     if (mtu > 0) {
         rows.push_back(
             {"throughput", bit_rate_text(bits_per_second_out) + " out, " +

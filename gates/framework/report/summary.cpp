@@ -38,10 +38,8 @@ void take_result(const GateRecord& record, StorageSummary& summary) {
     summary.speed = judge_disk(summary.disk, latency_limit(summary.profile));
     summary.io_path = parameter_of(record, "io_path");
     summary.flushes = parameter_of(record, "flushes");
-    if (const Measurement* rate = find_measurement(record.measurements, "throughput")) {
-        if (const auto* scalar = std::get_if<Scalar>(&rate->value))
-            summary.writes_per_second = scalar->value;
-    }
+    if (const auto* rate = measured_as<Scalar>(record.measurements, "throughput"))
+        summary.writes_per_second = rate->value;
 }
 
 // The disk's answer overrides what this run measured, unless only the WAL stands in its way.
@@ -199,12 +197,6 @@ std::string remedy_beyond(const Diagnosis* diagnosis, std::string remedy) {
 
 bool remedy_is_in_checklist(const GateRecord& record) {
     return record.verdict == Verdict::fail && (is_disk_gate(record.id) || !record.checks.empty());
-}
-
-std::string host_answer(const Qualification& qualification) {
-    const Fitness otherwise = qualification.undecided ? Fitness::unknown : Fitness::no;
-    return answer_text(qualification.qualified ? Fitness::yes : otherwise) + ": " +
-           qualification.reason;
 }
 
 } // namespace promtact::gates

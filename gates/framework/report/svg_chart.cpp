@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <cstdint>
+#include <utility>
 
 #include <promtact/base/assert.hpp>
 #include <promtact/base/text/chart_axis.hpp>
@@ -44,22 +45,18 @@ std::string axis_labels(const Axis& axis, std::string_view unit) {
 }
 
 std::string percentile_marks(const Histogram& histogram, const Axis& axis, std::string_view unit) {
-    struct Mark {
-        std::string_view name{};
-        std::uint64_t value = 0;
-    };
-    const std::array<Mark, 3> marks{
-        {{"p50", histogram.p50()}, {"p99", histogram.p99()}, {"p99.9", histogram.p999()}}};
+    const std::pair<std::string, std::uint64_t> marks[] = {
+        {"p50", histogram.p50()}, {"p99", histogram.p99()}, {"p99.9", histogram.p999()}};
     std::string out;
     std::int64_t row = 0;
-    for (const Mark& mark : marks) {
-        const std::int64_t x = axis.at(mark.value);
+    for (const auto& [name, value] : marks) {
+        const std::int64_t x = axis.at(value);
         const std::int64_t y = top - 10 + row * 14;
         const bool flip = x > right - 130;
         out += markup::line(x, y + 3, x, bottom, "#b03030");
         out += markup::label(
             flip ? x - 4 : x + 4, y + 4, flip ? "end" : "start",
-            std::string(mark.name) + " " + value_text(mark.value, unit));
+            name + " " + value_text(value, unit));
         ++row;
     }
     return out;

@@ -56,29 +56,12 @@ std::string TextTable::markdown(const std::vector<std::size_t>& right) const {
 std::string markdown_escaped(std::string_view text) {
     std::string out;
     for (const char c : text) {
-        switch (c) {
-        case '|':
-            out += "\\|";
-            break;
-        case '<':
-            out += "&lt;";
-            break;
-        case '>':
-            out += "&gt;";
-            break;
-        case '`':
-        case '*':
-        case '_':
-            out += '\\';
-            out += c;
-            break;
-        case '\n':
-        case '\r':
-            out += ' ';
-            break;
-        default:
-            out += c;
+        if (c == '<' || c == '>') {
+            out += c == '<' ? "&lt;" : "&gt;";
+            continue;
         }
+        if (std::string_view("|`*_").contains(c)) out += '\\';
+        out += c == '\n' || c == '\r' ? ' ' : c;
     }
     return out;
 }

@@ -1,24 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
+#include <array>
+
 #include <promtact/base/os/kill_point.hpp>
 #include <promtact/gates/gate.hpp>
 
 namespace promtact::gates {
 
 std::string_view to_string(Tier tier) noexcept {
-    switch (tier) {
-    case Tier::kernel:
-        return "kernel";
-    case Tier::storage:
-        return "storage";
-    case Tier::network:
-        return "network";
-    case Tier::protocol:
-        return "protocol";
-    case Tier::model:
-        return "model";
-    }
-    return "unknown";
+    static constexpr std::array<std::string_view, 5> names{
+        "kernel", "storage", "network", "protocol", "model"};
+    static_assert(names.size() == static_cast<std::size_t>(Tier::model) + 1);
+    return names[static_cast<std::size_t>(tier)];
 }
 
 std::string_view to_string(GateClass gate_class) noexcept {

@@ -142,10 +142,7 @@ Ending follow(const IsolatedRun& run, int pipe, int child, FrameReader& frames) 
 }
 
 GateOutcome broken(std::string reason) {
-    GateOutcome outcome;
-    outcome.report.verdict = Verdict::error;
-    outcome.report.reason = std::move(reason);
-    return outcome;
+    return {.report = {.verdict = Verdict::error, .reason = std::move(reason)}};
 }
 
 GateOutcome judge(const IsolatedRun& run, Ending ending, int status, const FrameReader& frames) {

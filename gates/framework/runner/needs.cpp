@@ -15,8 +15,7 @@ namespace promtact::gates {
 namespace {
 
 bool has_capability(std::string_view name) {
-    const std::vector<std::string> all = effective_capabilities();
-    return std::find(all.begin(), all.end(), name) != all.end();
+    return std::ranges::contains(effective_capabilities(), name);
 }
 
 // Nothing when the need is met.
@@ -28,9 +27,6 @@ Result<void> check_need(const Need& need) {
         // CAP_SYS_ADMIN includes it, and before Linux 5.8 not even root has it.
         if (need.name == "CAP_BPF" && has_capability("CAP_SYS_ADMIN")) return {};
         return Error{Errc::denied, 0, "needs " + name};
-    case Need::Kind::root:
-        if (::geteuid() == 0) return {};
-        return Error{Errc::denied, 0, "needs the root user"};
     case Need::Kind::kconfig: {
         const std::string value = kconfig_value(need.name);
         if (value != "not set" && value != "n") return {};
@@ -95,9 +91,7 @@ std::optional<GateReport> find_obstacle(
         return report;
     }
     for (const std::string_view needed : info.requires_gates) {
-        const auto past = std::find_if(earlier.begin(), earlier.end(), [&](const GateRecord& one) {
-            return one.id == needed;
-        });
+        const auto past = std::ranges::find(earlier, needed, &GateRecord::id);
         PROMTACT_ASSERT(past != earlier.end());
         if (past->verdict == Verdict::pass) continue;
         return GateReport{

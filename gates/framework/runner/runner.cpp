@@ -119,7 +119,6 @@ class Run {
         answer_withheld_flushes(record);
         PROMTACT_TRY(writer_.add(record));
         verdicts_.push_back({.id = record.id, .verdict = record.verdict});
-        ++done_;
         return record;
     }
 
@@ -167,7 +166,7 @@ class Run {
 
     Result<GateOutcome> isolated(const GateEntry& entry, bool sabotaged) {
         const std::string_view phase = sabotaged ? "control" : "body";
-        observer_.step(*entry.info, phase, "", done_, total_);
+        observer_.step(*entry.info, phase, "", verdicts_.size(), total_);
         IsolatedRun run;
         run.entry = &entry;
         run.options = &options_;
@@ -181,7 +180,7 @@ class Run {
             std::clamp<std::chrono::nanoseconds>(left(), std::chrono::milliseconds{1}, budget);
         run.on_step = [&](std::string_view what) {
             if (entry.info->timed && !sabotaged) options_.watched_until = clock_.now();
-            observer_.step(*entry.info, phase, what, done_, total_);
+            observer_.step(*entry.info, phase, what, verdicts_.size(), total_);
         };
         run.in_child = [&] {
             writer_.disown();
@@ -290,7 +289,7 @@ class Run {
     }
 
     void look_at(const GateInfo& info, const fs::path& directory) {
-        observer_.step(info, "control", "see whether the disk is in use", done_, total_);
+        observer_.step(info, "control", "see whether the disk is in use", verdicts_.size(), total_);
         disk_users::User user =
             disk_users::find_user(nearest_existing(directory), InterruptGuard::seen);
         if (user.reason.empty()) return;
@@ -342,9 +341,8 @@ class Run {
     std::string disk_ = disk_fingerprint(collect_storage_facts(place_.path));
     std::string backing_disk_ = backing_disk_of(place_.path);
     GateOptions options_{};
-    std::vector<GateRecord> verdicts_{};
+    std::vector<GateRecord> verdicts_{}; // of the gates that are done
     bool looked_ = false; // for other users of the disk, before a gate that loads it
-    std::size_t done_ = 0;
     std::size_t total_ = 0;
     MonotonicClock clock_{};
     std::chrono::nanoseconds begun_ = clock_.now();
@@ -371,16 +369,12 @@ Error unknown_gate(std::span<const GateEntry> catalog, const std::string& name) 
         Errc::invalid_argument, 0, "there is no gate \"" + name + "\"; there are " + known};
 }
 
-bool has_result(const RunOutcome& outcome, std::string_view id) {
-    return std::ranges::count(outcome.records, id, &GateRecord::id) > 0;
-}
-
 // Judges the run, stores that, and sets the verdict to report. The earlier runs are read last, so
 // that one which ended meanwhile comes before this one.
 Result<void> conclude(const RunnerConfig& config, CampaignWriter& writer, RunOutcome& outcome) {
     std::vector<PastRun> runs = stored_runs(config, outcome.place);
     outcome.power_cut = record_in(choose_power_cut(runs, outcome.place), GateRole::Kind::power_cut);
-    if (has_result(outcome, gate_for(GateRole::Kind::paths))) {
+    if (std::ranges::contains(outcome.records, gate_for(GateRole::Kind::paths), &GateRecord::id)) {
         outcome.earlier_writes =
             record_in(choose(runs, outcome.place, outcome.profile).newest, GateRole::Kind::latency);
     }
@@ -404,10 +398,8 @@ Result<std::vector<const GateEntry*>> plan_gates(
     GateClass gate_class) {
     std::set<std::string_view> wanted;
     for (const std::string& name : selected) {
-        const bool known = std::any_of(catalog.begin(), catalog.end(), [&](const GateEntry& entry) {
-            return entry.info->id == name;
-        });
-        if (!known) return unknown_gate(catalog, name);
+        const auto id_of = [](const GateEntry& entry) { return entry.info->id; };
+        if (!std::ranges::contains(catalog, name, id_of)) return unknown_gate(catalog, name);
         wanted.insert(name);
     }
     if (selected.empty()) {
@@ -451,8 +443,9 @@ Result<RunOutcome> run_gates(const RunnerConfig& config, RunnerObserver& observe
     outcome.place = local_place(outcome.directory);
     outcome.place.host = config.host;
     outcome.storage = inspect_storage(nearest_existing(outcome.directory));
-    outcome.settings = {config.options.duration, config.options.sample, config.options.bulk_io,
-                        config.waived,           config.command,        config.path_command};
+    outcome.settings = {
+        config.options.duration, config.options.sample, config.waived, config.command,
+        config.path_command};
     for (const Peer& peer : config.options.peers)
         outcome.settings.peers.push_back(peer.address);
     PROMTACT_TRY_ASSIGN(CampaignWriter writer, CampaignWriter::open(config.hosts, facts.name));

@@ -62,20 +62,10 @@ TempDirectory::~TempDirectory() {
     if (lock_) static_cast<void>(remove_tree(path_).has_value());
 }
 
-void TempDirectory::disown() noexcept {
-    lock_.reset();
-}
-
-void TempDirectory::release() noexcept {
-    lock_.reset();
-}
-
 Result<std::vector<fs::path>> reap_stale(const fs::path& parent) {
     std::vector<fs::path> removed;
-    const auto names = list_directory(parent);
-    if (!names) return removed;
     Result<void> all;
-    for (const std::string& name : *names) {
+    for (const std::string& name : list_directory(parent).value_or({})) {
         if (!name.starts_with(prefix)) continue;
         const fs::path path = parent / name;
         UniqueFd fd(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));

@@ -59,13 +59,18 @@ bool needs_a_cause(const Check& row) {
     return row.result == CheckResult::fail || row.result == CheckResult::warning;
 }
 
+bool is_negligible(const CpuWait& wait) {
+    constexpr std::uint64_t idle_wakeup_ns = 200'000; // an idle host stays below this
+    return wait.p99_ns < idle_wakeup_ns || wait.p99_ns < wait.p99_without_ns / 5;
+}
+
 Diagnosis cpu_wait_of(const DiskMeasurement& disk, const Profile& profile) {
     Diagnosis cpu{Cause::cpu, short_of_cpu, {}, "reduce the CPU load or raise the CPU quota"};
     const std::uint64_t limit = profile.sync_p99_ns;
     bool decisive = false;
     const auto take = [&](const PatternLatency& pattern, const char* row, const std::string& name) {
         const auto& wait = pattern.cpu_wait;
-        if (!wait || wait->explain(limit).empty()) return;
+        if (!wait || is_negligible(*wait)) return;
         decisive = decisive || wait->p99_without_ns < limit;
         cpu.checks.emplace_back(row);
         cpu.evidence.push_back(
@@ -251,13 +256,6 @@ void leave_undecided(HostFindings& findings, const Shown& shown) {
 
 } // namespace
 } // namespace diagnosis_rules
-
-std::string CpuWait::explain(std::uint64_t limit_ns) const {
-    constexpr std::uint64_t idle_wakeup_ns = 200'000; // an idle host stays below this
-    if (p99_ns < idle_wakeup_ns || p99_ns < p99_without_ns / 5) return {};
-    return std::string(p99_without_ns < limit_ns ? "; the cause is" : "; one cause is") +
-           " CPU contention (p99 " + duration_text(p99_without_ns) + " without the wait for a CPU)";
-}
 
 bool waited_for_cpu(
     const DiskMeasurement& disk, const PatternLatency& pattern, std::uint64_t limit_ns) {

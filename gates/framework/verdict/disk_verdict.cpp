@@ -21,14 +21,8 @@ constexpr std::uint64_t blocked_percent_max = 5;
 constexpr std::uint64_t pattern_writes_min = 300; // so that 3 writes, not 1, decide p99
 constexpr std::string_view longer_run = "; measure for longer with --duration";
 
-template <class Value>
-const Value* measured(const std::vector<Measurement>& list, const std::string& name) {
-    const Measurement* found = find_measurement(list, name);
-    return found == nullptr ? nullptr : std::get_if<Value>(&found->value);
-}
-
 std::uint64_t measured_number(const std::vector<Measurement>& list, const std::string& name) {
-    const auto* scalar = measured<Scalar>(list, name);
+    const auto* scalar = measured_as<Scalar>(list, name);
     return scalar == nullptr ? 0 : scalar->value;
 }
 
@@ -47,10 +41,10 @@ PatternLatency read_pattern(
         .p50s = measured_series(samples, name + "_p50"),
         .p99s = measured_series(samples, name + "_p99"),
         .maxima = measured_series(samples, name + "_max")};
-    if (const auto* latency = measured<Histogram>(list, name + "_latency"))
+    if (const auto* latency = measured_as<Histogram>(list, name + "_latency"))
         pattern.latency = *latency;
-    const auto* wait = measured<Scalar>(list, wait_prefix + "cpu_wait_p99");
-    const auto* rest = measured<Scalar>(list, wait_prefix + "p99_without_cpu_wait");
+    const auto* wait = measured_as<Scalar>(list, wait_prefix + "cpu_wait_p99");
+    const auto* rest = measured_as<Scalar>(list, wait_prefix + "p99_without_cpu_wait");
     if (wait != nullptr && rest != nullptr) pattern.cpu_wait = CpuWait{wait->value, rest->value};
     return pattern;
 }

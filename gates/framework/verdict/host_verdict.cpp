@@ -46,10 +46,8 @@ void take_disk_metrics(const GateRecord& writes, HostVerdict& verdict) {
         metrics["append_p50_ns"] = disk.appends.latency.p50();
         metrics["append_p99_ns"] = disk.appends.latency.p99();
     }
-    if (const Measurement* rate = find_measurement(writes.measurements, "throughput")) {
-        if (const auto* scalar = std::get_if<Scalar>(&rate->value))
-            metrics["writes_per_second"] = scalar->value;
-    }
+    if (const auto* rate = measured_as<Scalar>(writes.measurements, "throughput"))
+        metrics["writes_per_second"] = rate->value;
 }
 
 void add_rows(const HostFindings& findings, HostVerdict& verdict) {
@@ -141,17 +139,7 @@ Assessment assess_disk(const HostFindings& findings) {
 }
 
 std::string_view to_string(Fitness fitness) noexcept {
-    switch (fitness) {
-    case Fitness::yes:
-        return "yes";
-    case Fitness::untested:
-        return "untested";
-    case Fitness::unknown:
-        return "unknown";
-    case Fitness::no:
-        return "no";
-    }
-    PROMTACT_UNREACHABLE();
+    return fitness_names[static_cast<std::size_t>(fitness)];
 }
 
 std::string answer_text(Fitness fitness) {

@@ -64,8 +64,7 @@ Observed observe(const HostFindings& findings, const Profile& profile) {
     }
     if (const auto& health = findings.of(Kind::health).record) {
         seen.stall_ns = std::max(seen.stall_ns, recorded_scalar(*health, "disk_stall"));
-        const Measurement* pauses = find_measurement(health->measurements, "wake_up_lateness");
-        if (const auto* late = pauses == nullptr ? nullptr : std::get_if<Histogram>(&pauses->value))
+        if (const auto* late = measured_as<Histogram>(health->measurements, "wake_up_lateness"))
             seen.stall_ns = std::max(seen.stall_ns, late->max());
     }
     seen.stall_ns = observing::coarse(seen.stall_ns);

@@ -55,8 +55,7 @@ inline std::uint64_t safe_bytes_at(std::uint64_t bytes_per_second, const Profile
 
 /// 0 if the result has no such measurement.
 inline std::uint64_t recorded_scalar(const GateRecord& record, std::string_view name) {
-    const Measurement* found = find_measurement(record.measurements, name);
-    const auto* scalar = found == nullptr ? nullptr : std::get_if<Scalar>(&found->value);
+    const auto* scalar = measured_as<Scalar>(record.measurements, name);
     return scalar == nullptr ? 0 : scalar->value;
 }
 

@@ -141,12 +141,6 @@ struct RunOptions {
     std::vector<std::string> waived{};
 };
 
-// run_umbrella() reports output that could not be written.
-void print_text(const std::string& text) {
-    std::fputs(text.c_str(), stdout);
-    std::fflush(stdout);
-}
-
 void add_run_flags(FlagSet& flags, RunOptions& options) {
     flags.text(
         "host=NAME", options.host, "name of this host in the results; default: from its CPU");

@@ -108,21 +108,14 @@ struct Counts {
 };
 
 Counts count(const std::vector<GateRecord>& records) {
-    Counts counts;
-    for (const GateRecord& record : records) {
-        if (record.verdict == gates::Verdict::pass) {
-            ++counts.passed;
-        } else if (gates::is_grey(record.verdict)) {
-            ++counts.grey;
-        } else if (record.verdict == gates::Verdict::error) {
-            ++counts.errors;
-        } else if (record.verdict == gates::Verdict::vacuous) {
-            ++counts.vacuous;
-        } else {
-            ++counts.failed;
-        }
-    }
-    return counts;
+    using gates::Verdict;
+    const auto with = [&](Verdict verdict) {
+        return static_cast<std::size_t>(std::ranges::count(records, verdict, &GateRecord::verdict));
+    };
+    const auto grey = std::ranges::count_if(records, gates::is_grey, &GateRecord::verdict);
+    return {
+        with(Verdict::pass), with(Verdict::fail), with(Verdict::error), with(Verdict::vacuous),
+        static_cast<std::size_t>(grey)};
 }
 
 template <class Range>
@@ -132,14 +125,8 @@ std::string joined(const Range& texts) {
 }
 
 std::string needs_text(const GateInfo& info) {
-    const std::string out = strings::joined(info.needs, ", ", [](const gates::Need& need) {
-        return need.kind == gates::Need::Kind::root ? "root" : need.name;
-    });
+    const std::string out = strings::joined(info.needs, ", ", &gates::Need::name);
     return out.empty() ? "-" : out;
-}
-
-std::string budget_text(const GateInfo& info) {
-    return format_duration(info.budget);
 }
 
 const char* answer_word(std::optional<bool> answer) {
@@ -533,7 +520,7 @@ std::string catalog_table(std::span<const gates::GateEntry> catalog) {
         const GateInfo& info = *entry.info;
         table.row(
             {std::string(info.id), std::string(to_string(info.tier)),
-             std::string(to_string(info.gate_class)), budget_text(info),
+             std::string(to_string(info.gate_class)), format_duration(info.budget),
              joined(info.requires_gates), needs_text(info), std::string(info.title)});
     }
     return table.plain();
@@ -578,10 +565,10 @@ std::string explanation(const GateInfo& info, const std::optional<SeenControl>& 
     line("requires", joined(info.requires_gates));
     for (const gates::Need& need : info.needs) {
         line(
-            "needs", (need.kind == gates::Need::Kind::root ? "root" : std::string(need.name)) +
+            "needs", std::string(need.name) +
                          (need.remedy.empty() ? "" : " (" + std::string(need.remedy) + ")"));
     }
-    line("budget", budget_text(info) + " for the body, the same for its control");
+    line("budget", format_duration(info.budget) + " for the body, the same for its control");
     line("establishes", info.establishes);
     line("does not establish", info.does_not_establish);
     line("negative control", std::string(info.control) + ": " + std::string(info.control_breaks));

@@ -4,6 +4,7 @@
 // What `promtact gates` prints.
 #pragma once
 
+#include <cstdio>
 #include <filesystem>
 #include <optional>
 #include <span>
@@ -17,6 +18,15 @@
 #include <promtact/gates/runner.hpp>
 
 namespace promtact::harness {
+
+/// Writes and flushes. Returns false if either fails, which run_umbrella() reports for stdout too.
+inline bool print_text(const std::string& text, std::FILE* stream = stdout) {
+    return std::fputs(text.c_str(), stream) >= 0 && std::fflush(stream) == 0;
+}
+
+inline Error bad_flag(const std::string& text) {
+    return {Errc::invalid_argument, 0, text};
+}
 
 /// "PASS  direct_wal  1,000 records replayed bit-exact  412 ms"; reason and remedy follow on lines
 /// of their own unless it passed or the checklist will give them.

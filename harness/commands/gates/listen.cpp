@@ -2,7 +2,6 @@
 // Copyright the Promtact authors
 //
 // promtact gates listen
-#include <cstdio>
 
 #include <promtact/base/clock.hpp>
 #include <promtact/base/durations.hpp>
@@ -13,6 +12,7 @@
 #include <promtact/cli/long_run.hpp>
 #include <promtact/peer/listener.hpp>
 
+#include "gates_text.hpp"
 #include "peer.hpp"
 
 namespace promtact::harness {
@@ -32,10 +32,6 @@ exit codes:
   1   the address cannot be bound
   2   bad flag, address or token
 )";
-
-bool print(const std::string& text) {
-    return std::fputs(text.c_str(), stdout) >= 0 && std::fflush(stdout) == 0;
-}
 
 } // namespace
 } // namespace gates_listen
@@ -64,14 +60,13 @@ int run_gates_listen(std::span<const std::string> arguments) {
             "gates listen", describe(listener.error()), listener.error().sys_errno == 0 ? 2 : 1);
     }
     const gates::Peer peer = listener->peer();
-    if (!gates_listen::print(format_text(
+    if (!print_text(format_text(
             "listening on {0} (TCP and UDP) for {2}\ntoken {1}\non the host to test:\n"
             "  PROMTACT_TOKEN={1} promtact gates --peer {0}\n",
             peer.address, peer.token, lifetime)))
         return fail("gates listen", "cannot write to stdout", 1);
     listener->serve(&InterruptGuard::seen, [](std::string_view line) {
-        static_cast<void>(
-            gates_listen::print(format_text("{} {}\n", format_utc(unix_seconds_now()), line)));
+        print_text(format_text("{} {}\n", format_utc(unix_seconds_now()), line));
     });
     return 0;
 }

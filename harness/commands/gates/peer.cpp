@@ -8,15 +8,13 @@
 #include <promtact/base/os/env.hpp>
 #include <promtact/peer/listener.hpp>
 
+#include "gates_text.hpp"
+
 namespace promtact::harness {
 namespace gates_peer {
 namespace {
 
 constexpr std::size_t peers_max = 8;
-
-Error bad_flag(const std::string& text) {
-    return {Errc::invalid_argument, 0, text};
-}
 
 std::vector<std::string> tokens_of_environment() {
     std::istringstream words(environment_value("PROMTACT_TOKEN").value_or(""));
@@ -49,24 +47,23 @@ void PeerFlags::add_to(FlagSet& flags) {
 Result<std::vector<gates::Peer>> PeerFlags::peers() const {
     std::vector<gates::Peer> all;
     if (addresses.empty()) {
-        if (!tokens.empty())
-            return gates_peer::bad_flag("--token is for --peer, which is not given");
+        if (!tokens.empty()) return bad_flag("--token is for --peer, which is not given");
         return all;
     }
     if (addresses.size() > gates_peer::peers_max)
-        return gates_peer::bad_flag("--peer: at most 8 peers are measured in one run");
+        return bad_flag("--peer: at most 8 peers are measured in one run");
     const auto given = tokens.empty() ? gates_peer::tokens_of_environment() : tokens;
     if (given.size() != 1 && given.size() != addresses.size()) {
-        return gates_peer::bad_flag(
+        return bad_flag(
             "--peer needs the token that its listener printed, in PROMTACT_TOKEN or --token: one "
             "for all peers, or one for each");
     }
     for (const std::string& address : addresses) {
         if (std::ranges::count(addresses, address) > 1)
-            return gates_peer::bad_flag("--peer " + address + " is given twice");
+            return bad_flag("--peer " + address + " is given twice");
         all.push_back({address, given[all.size() % given.size()]});
         if (const Result<void> checked = gates::check_peer(all.back()); !checked)
-            return gates_peer::bad_flag("--peer " + address + ": " + checked.error().context);
+            return bad_flag("--peer " + address + ": " + checked.error().context);
     }
     return all;
 }
@@ -80,10 +77,8 @@ Result<void> PeerFlags::apply_to(gates::RunnerConfig& config, bool network_only)
     if (network_only) {
         selected = {"peer_network"};
     } else if (std::ranges::count(selected, "plug_pull") > 0) {
-        if (addresses.size() > 1 || config.options.directory.empty()) {
-            return gates_peer::bad_flag(
-                "plug_pull needs the writer's --directory and its one --peer");
-        }
+        if (addresses.size() > 1 || config.options.directory.empty())
+            return bad_flag("plug_pull needs the writer's --directory and its one --peer");
         config.options.plug_pull_directory = config.options.directory;
     } else {
         PROMTACT_TRY_ASSIGN(

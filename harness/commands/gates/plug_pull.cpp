@@ -4,7 +4,6 @@
 // promtact gates plug-pull
 #include <array>
 #include <cerrno>
-#include <cstdio>
 #include <filesystem>
 #include <system_error>
 
@@ -23,6 +22,7 @@
 #include <promtact/cli/word.hpp>
 #include <promtact/gates/format.hpp>
 
+#include "gates_text.hpp"
 #include "peer.hpp"
 
 namespace promtact::harness {
@@ -68,11 +68,9 @@ struct Target {
     }
     [[nodiscard]] Result<gates::Peer> peer() const {
         if (directory.empty() || listener.addresses.size() != 1)
-            return Error{Errc::invalid_argument, 0, "--directory and one --peer are required"};
-        if (file_kind(directory) != FileKind::directory) {
-            return Error{
-                Errc::invalid_argument, 0, "--directory: " + directory + " is not a directory"};
-        }
+            return bad_flag("--directory and one --peer are required");
+        if (file_kind(directory) != FileKind::directory)
+            return bad_flag("--directory: " + directory + " is not a directory");
         PROMTACT_TRY_ASSIGN(const auto peers, listener.peers());
         return peers.front();
     }
@@ -169,7 +167,7 @@ int run_gates_plug_pull(std::span<const std::string> arguments) {
     const std::string text = format_text(
         "{}{}{}{}", gates_plug_pull::summary, gates_plug_pull::examples, gates_plug_pull::usage,
         gates_plug_pull::footer);
-    return std::fputs(text.c_str(), stdout) >= 0 && std::fflush(stdout) == 0 ? 0 : 1;
+    return print_text(text) ? 0 : 1;
 }
 
 } // namespace promtact::harness

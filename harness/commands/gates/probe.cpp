@@ -128,8 +128,9 @@ void add_qualification(probe::Report& report, const Answer& answer) {
 
 std::string answer_lines(const Answer& answer) {
     const gates::HostVerdict& verdict = answer.verdict;
+    const gates::Assessment overall = verdict.overall();
     std::string text =
-        printable("This host is " + gates::host_answer(gates::qualification_of(verdict)));
+        printable("This host is " + gates::answer_text(overall.answer) + ": " + overall.reason);
     for (const gates::Check& row : verdict.checks) {
         if (row.result < gates::CheckResult::warning || row.value.empty()) continue;
         text += "\n  " + printable(gates::check_text(row));
@@ -189,8 +190,7 @@ void print_verdict(const probe::Report& report) {
 /// "g++ 12.2.0" as one word, so that the line splits at blanks.
 std::string toolchain() {
     std::string text(build_info().compiler);
-    for (char& c : text)
-        if (c == ' ') c = '-';
+    std::ranges::replace(text, ' ', '-');
     return text;
 }
 

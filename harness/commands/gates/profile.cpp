@@ -12,15 +12,13 @@
 #include <promtact/gates/bulk_io.hpp>
 #include <promtact/gates/load.hpp>
 
+#include "gates_text.hpp"
+
 namespace promtact::harness {
 namespace gates_profile {
 namespace {
 
 constexpr std::size_t ports_max = 8;
-
-Error bad_flag(const std::string& text) {
-    return {Errc::invalid_argument, 0, text};
-}
 
 std::string system_names() {
     return strings::joined(gates::known_systems(), ", ", &gates::SystemRequirements::name);
@@ -62,7 +60,6 @@ void ProfileFlags::add_layout_to(FlagSet& flags) {
 }
 
 Result<gates::Profile> ProfileFlags::profile() const {
-    using gates_profile::bad_flag;
     PROMTACT_TRY_ASSIGN(gates::Profile chosen, gates_profile::profile_named(system));
     if (!election_timeout.empty()) {
         const auto timeout = parse_duration(election_timeout);

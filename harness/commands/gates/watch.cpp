@@ -18,6 +18,7 @@
 #include <promtact/watch/watch.hpp>
 
 #include "full_verbs.hpp"
+#include "gates_text.hpp"
 #include "profile.hpp"
 
 namespace promtact::harness {
@@ -44,19 +45,15 @@ exit codes:
   77  not everything could be timed
 )help";
 
-bool print(const std::string& text, std::FILE* stream) {
-    return std::fputs(text.c_str(), stream) >= 0 && std::fflush(stream) == 0;
-}
-
 void notice(const std::string& line) {
-    print(line + "\n", stderr);
+    print_text(line + "\n", stderr);
 }
 
 Result<std::chrono::nanoseconds> positive(const std::string& flag, const std::string& text) {
     const auto parsed = parse_duration(text);
-    if (!parsed) return Error{Errc::invalid_argument, 0, flag + ": " + parsed.error().context};
+    if (!parsed) return bad_flag(flag + ": " + parsed.error().context);
     if (parsed->count() > 0) return *parsed;
-    return Error{Errc::invalid_argument, 0, flag + " must be greater than 0"};
+    return bad_flag(flag + " must be greater than 0");
 }
 
 struct ProbeFlags {
@@ -83,16 +80,13 @@ struct ProbeFlags {
         if (text.empty()) return std::chrono::nanoseconds{};
         PROMTACT_TRY_ASSIGN(const std::chrono::nanoseconds time, positive(flag, text));
         if (time >= std::chrono::milliseconds{10} && time <= std::chrono::minutes{10}) return time;
-        return Error{Errc::invalid_argument, 0, flag + " must be between 10ms and 10m"};
+        return bad_flag(flag + " must be between 10ms and 10m");
     }
 
     Result<void> apply_to(gates::WatchOptions& options) const {
         if (options.probe.empty()) options.probe = environment_value("PROMTACT_PROBE").value_or("");
-        if (options.probe.empty() && !(timeout + interval + options.probe_user).empty()) {
-            return Error{
-                Errc::invalid_argument, 0,
-                "--probe-timeout, --probe-interval and --probe-user need --probe"};
-        }
+        if (options.probe.empty() && !(timeout + interval + options.probe_user).empty())
+            return bad_flag("--probe-timeout, --probe-interval and --probe-user need --probe");
         PROMTACT_TRY_ASSIGN(options.probe_timeout, time_of("--probe-timeout", timeout));
         PROMTACT_TRY_ASSIGN(options.probe_interval, time_of("--probe-interval", interval));
         return {};
@@ -126,7 +120,7 @@ std::optional<int> parse_discreetly(FlagSet& flags, std::span<const std::string>
     if (std::ranges::none_of(arguments, is_probe_flag)) return flags.parse(arguments);
     blank_probe_argument();
     const FlagSet::Outcome outcome = flags.evaluate(arguments);
-    print(outcome.out, stdout);
+    print_text(outcome.out, stdout);
     if (outcome.err.empty()) return outcome.exit;
     return fail(
         "gates watch",
@@ -151,12 +145,12 @@ int run(gates::WatchOptions options, const std::string& html, bool json) {
     options.interrupted = [&] { return InterruptGuard::seen() || !printed; };
     options.on_notice = notice;
     options.on_stall = [&](const std::string& line) {
-        printed = print(line + "\n", json ? stderr : stdout) && printed;
+        printed = print_text(line + "\n", json ? stderr : stdout) && printed;
     };
     const Result<gates::WatchReport> report = gates::watch_server(options);
     if (!report) return fail("gates watch", describe(report.error()), 2);
     // The summary comes first, because the page may go to the very disk that hangs.
-    printed = print(json ? report->json : report->text, stdout) && printed;
+    printed = print_text(json ? report->json : report->text, stdout) && printed;
     if (writable) {
         const Result<void> written = replace_output(page, report->html);
         if (!written) return fail("gates watch", describe(written.error()), 7);

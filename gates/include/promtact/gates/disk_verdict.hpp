@@ -27,9 +27,6 @@ inline constexpr std::chrono::seconds disk_duration_min{10};
 struct CpuWait {
     std::uint64_t p99_ns = 0;
     std::uint64_t p99_without_ns = 0; // of each write's latency minus its wait
-
-    /// A clause to append to "p99 is over the limit"; empty if the wait is negligible.
-    [[nodiscard]] std::string explain(std::uint64_t limit_ns) const;
 };
 
 /// The latency of one write pattern, in nanoseconds from the start of a write to the end of its

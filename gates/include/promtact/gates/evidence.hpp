@@ -27,7 +27,9 @@ inline constexpr std::string_view figures_end = "<!-- promtact:figures:end -->";
 /// One accepted campaign with what the history says of its results.
 struct AcceptedCampaign {
     Campaign campaign{};
-    std::vector<Freshness> freshness{}; // one per record, same order
+    std::vector<bool> stale{}; // one per record, same order
+
+    [[nodiscard]] CampaignName name() const { return {campaign.host, campaign.name}; }
 };
 
 /// One entry of results/headlines.json: a row of the README.
@@ -98,7 +100,7 @@ struct StandingResult {
     std::size_t later_index = 0;
 
     [[nodiscard]] const GateRecord& record() const { return accepted->campaign.records[index]; }
-    [[nodiscard]] const Freshness& freshness() const { return accepted->freshness[index]; }
+    [[nodiscard]] bool stale() const { return accepted->stale[index]; }
     /// The newer, undecided run if there is one, else this result.
     [[nodiscard]] StandingResult latest() const {
         return later == nullptr ? *this : StandingResult{later, later_index};

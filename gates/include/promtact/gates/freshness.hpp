@@ -33,21 +33,10 @@ class History {
     changed_since(std::string_view commit, const std::vector<std::string>& folders) = 0;
 };
 
-struct Freshness {
-    enum class State : std::uint8_t { current, stale, unknown } state = State::unknown;
-    std::string reason{}; // empty when current
-};
-
 /// Stale when the gate's body has a newer revision, or when a file that can change the answer
 /// changed since the commit: anything under the qualified units, the gate's folder or what the
 /// bodies of its tier share, but Markdown, tests, benchmarks, fuzz targets and their data.
-Freshness
-freshness_of(const GateRecord& record, std::span<const GateEntry> catalog, History& history);
-
-/// "current", "stale: …", "unknown: …"
-std::string to_string(const Freshness& freshness);
-
-/// False for files that cannot change what a gate finds (see freshness_of).
-bool changes_answers(std::string_view path);
+/// False if the history cannot tell.
+bool is_stale(const GateRecord& record, std::span<const GateEntry> catalog, History& history);
 
 } // namespace promtact::gates

@@ -39,7 +39,7 @@ std::string_view to_string(GateClass gate_class) noexcept;
 /// What the host must offer before the body is worth running. The runner checks needs and turns a
 /// missing one into `unsupported` or `denied` with the thing named.
 struct Need {
-    enum class Kind : std::uint8_t { capability, kconfig, root, path } kind = Kind::path;
+    enum class Kind : std::uint8_t { capability, kconfig, path } kind = Kind::path;
     std::string_view name{};   // CAP_NET_ADMIN, CONFIG_NET_SCH_NETEM, /sys/kernel/btf/vmlinux
     std::string_view remedy{}; // what the operator can do about it
 };

@@ -30,6 +30,8 @@ struct RunOutcome;
 /// Whether something is fit for a replicated log, from best to worst. `unknown`: the test ran, or
 /// is required, and gave no answer.
 enum class Fitness : std::uint8_t { yes, untested, unknown, no };
+/// The enumerators' names, in their order.
+inline constexpr std::array<std::string_view, 4> fitness_names{"yes", "untested", "unknown", "no"};
 /// The enumerator's name.
 std::string_view to_string(Fitness fitness) noexcept;
 

@@ -16,11 +16,6 @@ namespace promtact::gates {
 struct Origin {
     std::string machine{};    // of the machine id and the host name, since clones share the id
     std::string filesystem{}; // of its UUID and the disk's serial number
-
-    /// False only if both know their machine and it differs.
-    [[nodiscard]] bool same_machine(const Origin& other) const {
-        return machine.empty() || other.machine.empty() || machine == other.machine;
-    }
 };
 
 /// Of this process and `directory`, which need not exist yet. If that is empty, only the machine.

@@ -112,6 +112,13 @@ Result<GateOutcome> outcome_from_json(std::string_view text);
 const Measurement*
 find_measurement(const std::vector<Measurement>& list, std::string_view name) noexcept;
 
+/// The value of the measurement of that name; nullptr if there is none, or it is of another type.
+template <class Value>
+const Value* measured_as(const std::vector<Measurement>& list, std::string_view name) noexcept {
+    const Measurement* found = find_measurement(list, name);
+    return found == nullptr ? nullptr : std::get_if<Value>(&found->value);
+}
+
 /// A parameter's value as people read it: "10000", "ext4", "yes".
 std::string parameter_text(const Parameter& parameter);
 

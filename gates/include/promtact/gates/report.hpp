@@ -43,9 +43,6 @@ struct StorageSummary {
 /// Requires: RunOutcome::verdict is set, here and for html_report()
 std::vector<StorageSummary> summarize_storage(const RunOutcome& outcome);
 
-/// "qualified: ...", "NOT qualified: ..." or "undecided: ...", for the tested directory.
-std::string host_answer(const Qualification& qualification);
-
 /// What a row's remedy adds to that of its diagnosis, which may be nullptr.
 std::string remedy_beyond(const Diagnosis* diagnosis, std::string remedy);
 /// True if the checklist says what to do about this result, perhaps with a better remedy.

@@ -63,7 +63,6 @@ struct RunnerConfig {
 struct RunSettings {
     std::chrono::nanoseconds duration{};
     GateClass gate_class = GateClass::quick;
-    BulkIo bulk_io = BulkIo::automatic;
     std::vector<std::string> waived{};
     std::string command{};
     std::string path_command{};

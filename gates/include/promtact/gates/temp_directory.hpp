@@ -28,11 +28,9 @@ class TempDirectory {
     ~TempDirectory();
 
     [[nodiscard]] const std::filesystem::path& path() const noexcept { return path_; }
-    /// For a child process: gives up the inherited lock, so that only the owner's life counts, and
-    /// removes nothing.
-    void disown() noexcept;
-    /// The directory was renamed: forget it.
-    void release() noexcept;
+    /// Gives up the lock, and removes nothing. For a child process, so that only the owner's life
+    /// counts, and for an owner that has renamed the directory.
+    void disown() noexcept { lock_.reset(); }
 
   private:
     TempDirectory(std::filesystem::path path, UniqueFd lock) noexcept

@@ -4,6 +4,7 @@
 // The words a gate may answer with, and nothing else (shared by every command).
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <optional>
 #include <string_view>
@@ -20,31 +21,18 @@ enum class Verdict : std::uint8_t {
     vacuous,     // the event that the gate tests for did not happen
 };
 
+/// The enumerators' names, in their order.
+inline constexpr std::array<std::string_view, 7> verdict_names{
+    "pass", "fail", "unsupported", "denied", "blocked", "error", "vacuous"};
+static_assert(verdict_names.size() == static_cast<std::size_t>(Verdict::vacuous) + 1);
+
 constexpr std::string_view to_string(Verdict verdict) noexcept {
-    switch (verdict) {
-    case Verdict::pass:
-        return "pass";
-    case Verdict::fail:
-        return "fail";
-    case Verdict::unsupported:
-        return "unsupported";
-    case Verdict::denied:
-        return "denied";
-    case Verdict::blocked:
-        return "blocked";
-    case Verdict::error:
-        return "error";
-    case Verdict::vacuous:
-        return "vacuous";
-    }
-    return "error";
+    return verdict_names[static_cast<std::size_t>(verdict)];
 }
 
 constexpr std::optional<Verdict> verdict_from(std::string_view text) noexcept {
-    for (const Verdict v :
-         {Verdict::pass, Verdict::fail, Verdict::unsupported, Verdict::denied, Verdict::blocked,
-          Verdict::error, Verdict::vacuous})
-        if (to_string(v) == text) return v;
+    for (std::size_t i = 0; i < verdict_names.size(); ++i)
+        if (verdict_names[i] == text) return static_cast<Verdict>(i);
     return std::nullopt;
 }
 
