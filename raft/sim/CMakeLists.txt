@@ -3,7 +3,7 @@
 promtact_library(raft_sim UNIT raft/sim SOURCES
   client_command.cpp cluster.cpp member.cpp nemesis.cpp operator.cpp protocol.cpp requests.cpp settings.cpp
   sim_store.cpp oracles/bounds.cpp oracles/ghost.cpp oracles/ghost_configurations.cpp oracles/ghost_leadership.cpp
-  oracles/ghost_log.cpp oracles/ghost_promises.cpp oracles/goals.cpp oracles/impossible.cpp oracles/promises.cpp
+  oracles/ghost_log.cpp oracles/ghost_promises.cpp oracles/goals.cpp oracles/impossible.cpp
   oracles/quorums.cpp search/search.cpp search/search_election.cpp search/search_history.cpp search/search_node.cpp
   wal_disk.cpp
   DEPENDS promtact::raft promtact::raft_kv promtact::raft_store promtact::sim_main)

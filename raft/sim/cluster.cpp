@@ -25,18 +25,8 @@ sim::RequestsReport Cluster::requests() const {
         report.failed.push_back({std::string(to_string(raft::Failure::no_leader)), unled_});
     for (const Member& member : members_)
         member.requests().add_to(report);
-    std::sort(report.failed.begin(), report.failed.end(), [](const auto& a, const auto& b) {
-        return a.word < b.word;
-    });
+    std::ranges::sort(report.failed, {}, &sim::RequestsReport::Reason::word);
     return report;
-}
-
-Digest128 Cluster::fingerprint() const {
-    TraceHash hash;
-    for (const Member& member : members_)
-        member.fold(hash);
-    ghost_->fold(hash);
-    return hash.value();
 }
 
 } // namespace promtact::raft_sim

@@ -21,9 +21,6 @@ namespace promtact::raft_sim {
 /// What a run keeps beside its cluster.
 class Companion {
   public:
-    Companion() = default;
-    Companion(const Companion&) = delete;
-    Companion& operator=(const Companion&) = delete;
     virtual ~Companion() = default;
     virtual void after_step() = 0;
     virtual sim::Tried operate(const Operation& operation, std::uint64_t times) = 0;
@@ -121,8 +118,6 @@ class Cluster {
     /// A command of a client that asks whoever leads, with nobody leading it fails.
     void propose(std::uint64_t number, const std::function<bool(NodeId)>& up);
     [[nodiscard]] sim::RequestsReport requests() const;
-    /// Of all that leads on to other states.
-    [[nodiscard]] Digest128 fingerprint() const;
 
     /// What an operator did so far.
     void operated() noexcept { ++operations_; }

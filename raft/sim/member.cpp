@@ -12,6 +12,7 @@
 #include <promtact/kv/snapshot_loader.hpp>
 
 #include "client_command.hpp"
+#include "oracles/ghost.hpp"
 
 namespace promtact::raft_sim {
 namespace {
@@ -57,7 +58,7 @@ bool Member::open(std::optional<std::uint32_t> incarnation) {
 
 /// Opened at once, so that there is something to look at; the engine does not touch it before it
 /// restarts.
-void Member::crash(Witness& witness) {
+void Member::crash(Ghost& ghost) {
     before_ = core_->counters();
     requests_.crashed();
     out_.clear();
@@ -69,30 +70,30 @@ void Member::crash(Witness& witness) {
     core_.reset();
     store_.crash();
     const bool whole = open();
-    if (!whole) witness.on_trouble(id_, "recovery refuses what the disk holds");
-    witness.on_open(*core_);
+    if (!whole) ghost.on_trouble(id_, "recovery refuses what the disk holds");
+    ghost.on_open(*core_);
 }
 
 /// Of the model nothing is new; the real store shows only now what the disk has kept.
-void Member::restart(Witness& witness) {
+void Member::restart(Ghost& ghost) {
     const StartFaults faults = std::exchange(next_start_, {});
     if (!settings_.wal && !faults.tear && !faults.corrupt) return;
     const bool corrupted = settings_.corrupted.contains(id_);
     const raft::Image known = corrupted ? disk() : raft::Image{};
     const SimStore::Start start = store_.start(faults);
     if (!start.opened) { // it stays as the crash left it
-        if (!settings_.disks_fail && !corrupted) witness.on_trouble(id_, "its store does not open");
+        if (!settings_.disks_fail && !corrupted) ghost.on_trouble(id_, "its store does not open");
         return;
     }
-    if (corrupted && disk().hard.possible_loss) witness.on_possible_loss(id_, known);
+    if (corrupted && disk().hard.possible_loss) ghost.on_possible_loss(id_, known);
     tally_.logs_shortened += start.shortened ? 1 : 0;
     if (start.lost || (!corrupted && (start.shortened || start.lost_snapshot))) {
-        witness.on_trouble(
+        ghost.on_trouble(
             id_, "its disk has lost what it had called durable, which no store can make up for");
     }
     const bool whole = open(start.incarnation);
-    if (!whole) witness.on_trouble(id_, "recovery refuses what the disk holds");
-    witness.on_open(*core_);
+    if (!whole) ghost.on_trouble(id_, "recovery refuses what the disk holds");
+    ghost.on_open(*core_);
 }
 
 void Member::tick() {
@@ -111,46 +112,46 @@ void Member::take_proofs() {
     if (store_.stopped()) core_->storage_failed();
 }
 
-void Member::drain(Witness& witness, engine::Outbox<raft::Message>& sent) {
+void Member::drain(Ghost& ghost, engine::Outbox<raft::Message>& sent) {
     take_proofs();
-    witness.on_state(*core_);
-    if (snapshot_wanted_) make_snapshot(witness);
+    ghost.on_state(*core_);
+    if (snapshot_wanted_) make_snapshot(ghost);
     while (core_->has_output()) {
         core_->take(out_);
-        if (out_.installed) witness.on_installed(*core_, *out_.installed);
+        if (out_.installed) ghost.on_installed(*core_, *out_.installed);
         for (const raft::Entries& entries : out_.entries)
-            witness.on_entries(*core_, entries);
+            ghost.on_entries(*core_, entries);
         if (out_.must_persist()) store_.begin(out_);
-        witness.on_taken(*core_);
+        ghost.on_taken(*core_);
         const bool handed_over = out_.transfer && !out_.transfer->failure;
         if (handed_over && core_->term() <= transfer_in_)
-            witness.on_trouble(id_, "it says that leadership was handed over, and it was not");
-        send(witness, sent);
-        apply(witness);
-        answer_reads(witness);
+            ghost.on_trouble(id_, "it says that leadership was handed over, and it was not");
+        send(ghost, sent);
+        apply(ghost);
+        answer_reads(ghost);
         for (const raft::FailedProposals& failed : out_.failed_proposals)
             requests_.failed(failed);
         count();
         take_proofs();
-        witness.on_state(*core_);
+        ghost.on_state(*core_);
     }
-    look_at_words(witness);
+    look_at_words(ghost);
 }
 
 /// Whether the core keeps its word: has_output() says what take() would hand out, no command is
 /// taken while leadership is handed over, and that it was means a later term. A core that has
 /// stopped owes nobody an answer.
-void Member::look_at_words(Witness& witness) {
+void Member::look_at_words(Ghost& ghost) {
     if (core_->fault() != raft::Fault::none && requests_.oldest())
-        witness.on_trouble(id_, "it has stopped, and somebody still waits for its answer");
+        ghost.on_trouble(id_, "it has stopped, and somebody still waits for its answer");
     if (std::exchange(hasty_, false))
-        witness.on_trouble(id_, "it takes a command while it hands leadership over");
+        ghost.on_trouble(id_, "it takes a command while it hands leadership over");
     PROMTACT_ASSERT(!core_->has_output());
     constexpr std::uint64_t every = 64; // a copy costs as much as some messages
     if (++drains_ % every != 0 || core_->fault() != raft::Fault::none) return;
     raft::Core copy = *core_;
     copy.take(unsaid_);
-    if (!unsaid_.empty()) witness.on_trouble(id_, "it has something to do, and does not say so");
+    if (!unsaid_.empty()) ghost.on_trouble(id_, "it has something to do, and does not say so");
 }
 
 void Member::count() {
@@ -163,10 +164,10 @@ void Member::count() {
     tally_.transfers_timed_out += transfer && transfer->failure == raft::Failure::timeout ? 1 : 0;
 }
 
-void Member::send(Witness& witness, engine::Outbox<raft::Message>& sent) {
+void Member::send(Ghost& ghost, engine::Outbox<raft::Message>& sent) {
     for (raft::Message& message : out_.messages) {
         if (message.chunk != nullptr && !fill(message)) continue;
-        witness.on_send(*core_, message);
+        ghost.on_send(*core_, message);
         sent.send(std::move(message));
     }
 }
@@ -184,26 +185,26 @@ bool Member::fill(raft::Message& message) {
     return false;
 }
 
-void Member::apply(Witness& witness) {
+void Member::apply(Ghost& ghost) {
     if (out_.installed) {
         if (!load_machine(arrived_))
-            witness.on_trouble(id_, "the snapshot that is installed is not whole");
+            ghost.on_trouble(id_, "the snapshot that is installed is not whole");
         requests_.skipped(machine_.applied());
-        witness.on_digest(id_, machine_.applied(), machine_.digest());
+        ghost.on_digest(id_, machine_.applied(), machine_.digest());
     }
     for (const raft::Entries& run : out_.apply) {
         for (const raft::Entry& entry : run)
-            apply(witness, entry);
+            apply(ghost, entry);
     }
     if (out_.released != 0) store_.release(out_.released);
     if (out_.received) receive_snapshot();
     const bool due = settings_.snapshot_every != 0 &&
                      machine_.applied() >= core_->snapshot().index + settings_.snapshot_every;
-    if (due) make_snapshot(witness);
+    if (due) make_snapshot(ghost);
 }
 
-void Member::apply(Witness& witness, const raft::Entry& entry) {
-    witness.on_apply(*core_, entry);
+void Member::apply(Ghost& ghost, const raft::Entry& entry) {
+    ghost.on_apply(*core_, entry);
     if (entry.kind != raft::EntryKind::command) {
         machine_.skip_to(entry.index);
         requests_.applied(entry, nullptr);
@@ -217,16 +218,16 @@ void Member::apply(Witness& witness, const raft::Entry& entry) {
         tally_.repeated += answer->duplicate ? 1 : 0;
         const auto command = kv::decode_command(entry.data);
         if (carried_out && command && command->request.session != 0)
-            witness.on_request(id_, entry.index, command->request);
+            ghost.on_request(id_, entry.index, command->request);
         requests_.applied(entry, &*answer);
     }
-    witness.on_digest(id_, entry.index, machine_.digest());
+    ghost.on_digest(id_, entry.index, machine_.digest());
 }
 
-void Member::answer_reads(Witness& witness) {
+void Member::answer_reads(Ghost& ghost) {
     for (const raft::ReadyRead& read : out_.reads) {
         const auto asked = requests_.take_read(read.context);
-        witness.on_read(
+        ghost.on_read(
             id_, {.committed = asked ? asked->committed : 0,
                   .index = read.index,
                   .applied = machine_.applied(),
@@ -258,7 +259,7 @@ bool Member::load_machine(std::span<const std::byte> state) {
     return true;
 }
 
-void Member::make_snapshot(Witness& witness) {
+void Member::make_snapshot(Ghost& ghost) {
     snapshot_wanted_ = false;
     auto meta = core_->snapshot_at(machine_.applied());
     if (!meta) return;
@@ -272,10 +273,9 @@ void Member::make_snapshot(Witness& witness) {
     }
     machine_.end_snapshot();
     meta->bytes = state.size();
-    witness.on_snapshot(*core_, *meta);
+    ghost.on_snapshot(*core_, *meta);
     if (!store_.save_snapshot(*meta, std::move(state), core_->oldest_snapshot_in_use())) return;
-    if (!core_->compact(*meta))
-        witness.on_trouble(id_, "the snapshot that was just made is refused");
+    if (!core_->compact(*meta)) ghost.on_trouble(id_, "the snapshot that was just made is refused");
 }
 
 raft::TransferStatus Member::transfer(raft::NodeId to) {
@@ -312,7 +312,7 @@ raft::ProposeResult Member::change(const raft::ConfigurationChange& change) {
     return result;
 }
 
-void Member::submit(const ClientOperation& operation, const Witness& witness) {
+void Member::submit(const ClientOperation& operation, const Ghost& ghost) {
     if (operation.command != ClientCommand::read) {
         const std::vector<std::byte> command =
             command_of(operation, settings_.timed_commands ? now_ : 0);
@@ -326,7 +326,7 @@ void Member::submit(const ClientOperation& operation, const Witness& witness) {
     const raft::ReadStatus status = core_->read_index(context);
     if (status != raft::ReadStatus::accepted)
         return requests_.refused(to_string(status), operation);
-    requests_.read_asked(context, operation, witness.committed(), now_);
+    requests_.read_asked(context, operation, ghost.committed(), now_);
 }
 
 /// Now and then the network has kept a copy of a request until the next one is there.
@@ -348,14 +348,6 @@ std::optional<std::pair<raft::Index, raft::Term>> Member::probe() {
     const raft::Log& log = core_->log(); // of others who were first, and must get on
     if (!full || log.last() == core_->commit()) return std::nullopt;
     return std::pair(log.last(), log.last_term());
-}
-
-void Member::fold(TraceHash& hash) const {
-    const Digest128 core = core_->fingerprint();
-    const raft::HardState& hard = disk().hard;
-    hash.add<7>(
-        {{core.low, core.high, hard.term, hard.vote, hard.commit, disk().entries.size(),
-          machine_.digest().low}});
 }
 
 std::uint64_t Member::oldest_request() const noexcept {

@@ -19,9 +19,10 @@
 #include "requests.hpp"
 #include "settings.hpp"
 #include "sim_store.hpp"
-#include "witness.hpp"
 
 namespace promtact::raft_sim {
+
+class Ghost;
 
 class Member {
   public:
@@ -33,16 +34,16 @@ class Member {
     void resume(std::uint64_t ticks);
     void step(const raft::Message& message) { core_->step(message); }
     /// Does what the core wants done; what is to be sent is appended to `sent`.
-    void drain(Witness& witness, engine::Outbox<raft::Message>& sent);
+    void drain(Ghost& ghost, engine::Outbox<raft::Message>& sent);
     /// Memory is lost. Of the batch that was being written a part may be durable.
-    void crash(Witness& witness);
+    void crash(Ghost& ghost);
     /// It begins anew: with the real store only now, on what the disk really holds.
-    void restart(Witness& witness);
+    void restart(Ghost& ghost);
     [[nodiscard]] StartFaults& next_start() noexcept { return next_start_; }
 
     /// A put of this number, when the core takes itself for the leader. Of keys of no client.
     void propose(std::uint64_t number);
-    void submit(const engine::ClientOperation& operation, const Witness& witness);
+    void submit(const engine::ClientOperation& operation, const Ghost& ghost);
     raft::ProposeResult change(const raft::ConfigurationChange& change);
     raft::TransferStatus transfer(raft::NodeId to);
     bool campaign() { return core_->campaign(); }
@@ -52,8 +53,6 @@ class Member {
     /// A command of nobody: its entry, when this is the leader and takes it. The last entry of
     /// others when they have left no room.
     std::optional<std::pair<raft::Index, raft::Term>> probe();
-    /// Of all that leads on to other states.
-    void fold(TraceHash& hash) const;
 
     [[nodiscard]] Requests& requests() noexcept { return requests_; }
     [[nodiscard]] const Requests& requests() const noexcept { return requests_; }
@@ -88,18 +87,18 @@ class Member {
     bool open(std::optional<std::uint32_t> incarnation = {});
     void take_proofs();
     raft::ProposeResult propose(std::span<const std::byte> command);
-    void look_at_words(Witness& witness);
+    void look_at_words(Ghost& ghost);
     void count();
     void note(
         const raft::ProposeResult& result, const std::optional<engine::ClientOperation>& operation);
     void come_late(const engine::ClientOperation& operation, const std::vector<std::byte>& command);
-    void answer_reads(Witness& witness);
-    void send(Witness& witness, engine::Outbox<raft::Message>& sent);
+    void answer_reads(Ghost& ghost);
+    void send(Ghost& ghost, engine::Outbox<raft::Message>& sent);
     bool fill(raft::Message& message);
-    void apply(Witness& witness);
-    void apply(Witness& witness, const raft::Entry& entry);
+    void apply(Ghost& ghost);
+    void apply(Ghost& ghost, const raft::Entry& entry);
     void receive_snapshot();
-    void make_snapshot(Witness& witness);
+    void make_snapshot(Ghost& ghost);
     bool load_machine(std::span<const std::byte> state);
 
     Settings settings_;

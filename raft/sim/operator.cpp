@@ -21,11 +21,6 @@ using sim::Tried;
 constexpr std::uint64_t operator_stream = std::uint64_t{1} << 40;
 constexpr std::uint64_t draws_max = 8; // of one operation
 
-bool names(const std::vector<NodeId>& nodes, raft::NodeId id) {
-    return std::any_of(
-        nodes.begin(), nodes.end(), [id](NodeId node) { return node.value() == id; });
-}
-
 } // namespace
 
 const std::vector<std::string>& operator_words() {
@@ -55,12 +50,6 @@ std::uint64_t Operator::draw(
 }
 
 Tried Operator::carry_out(const Operation& operation, std::uint64_t times) {
-    const Tried tried = try_out(operation, times);
-    if (tried != Tried::not_now) cluster_.operated();
-    return tried;
-}
-
-Tried Operator::try_out(const Operation& operation, std::uint64_t times) {
     const std::string& word = operation.word;
     if (word == "transfer") return transfer(operation, times);
     if (word == "change") return drawn_change(operation, times);
@@ -175,8 +164,10 @@ Tried Operator::replace(const Operation& operation, Transition transition) {
     ConfigurationChange wanted{.transition = transition};
     for (const NodeId id : operation.nodes)
         wanted.steps.push_back({StepKind::add_voter, id.value()});
-    for (const raft::NodeId id : at->core().configuration().voters)
-        if (!names(operation.nodes, id)) wanted.steps.push_back({StepKind::remove, id});
+    for (const raft::NodeId id : at->core().configuration().voters) {
+        if (!std::ranges::contains(operation.nodes, id, &NodeId::value))
+            wanted.steps.push_back({StepKind::remove, id});
+    }
     return change(wanted);
 }
 

@@ -31,7 +31,6 @@ class Operator {
 
   private:
     using Tried = sim::Tried;
-    Tried try_out(const Operation& operation, std::uint64_t times);
     [[nodiscard]] Member* leader() const;
     [[nodiscard]] std::vector<NodeId>
     whom(const Operation& operation, std::uint64_t times, std::span<const NodeId> all) const;

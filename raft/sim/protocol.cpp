@@ -67,7 +67,9 @@ class Run final : public Companion {
         recovery_.step();
     }
     sim::Tried operate(const Operation& operation, std::uint64_t times) override {
-        return operator_.carry_out(operation, times);
+        const sim::Tried tried = operator_.carry_out(operation, times);
+        if (tried != sim::Tried::not_now) cluster_.operated();
+        return tried;
     }
 
   private:

@@ -11,10 +11,6 @@ namespace promtact::raft_sim {
 using engine::ClientCommand;
 using engine::ClientOperation;
 
-void Requests::count(std::string_view why) {
-    ++failed_[why];
-}
-
 void Requests::proposed(
     const raft::ProposeResult& result, const std::optional<ClientOperation>& operation,
     std::uint64_t now) {
@@ -33,14 +29,14 @@ void Requests::read_asked(
 
 void Requests::refused(std::string_view why, const std::optional<ClientOperation>& operation) {
     ++asked_;
-    count(why);
+    ++failed_[why];
     if (operation)
         answers_.push_back({.client = operation->client, .id = operation->id, .done = false});
 }
 
 /// Whether it happens nobody knows: who has a session asks again, anybody else gives up.
 void Requests::unknown(const Waiting& waiting, std::string_view why) {
-    count(why);
+    ++failed_[why];
     if (!waiting.operation || waiting.operation->session != 0) return;
     answers_.push_back(
         {.client = waiting.operation->client,
@@ -70,13 +66,13 @@ void Requests::applied(const raft::Entry& entry, const kv::Answer* answer) {
         break;
     case kv::Status::session_expired:
     case kv::Status::stale_request:
-        count(to_string(answer->status));
+        ++failed_[to_string(answer->status)];
         reply.done = false;
         reply.unknown = true;
         break;
     case kv::Status::invalid:
     case kv::Status::too_many:
-        count(to_string(answer->status));
+        ++failed_[to_string(answer->status)];
         reply.done = false;
         break;
     }
@@ -96,7 +92,7 @@ void Requests::failed(const raft::FailedRead& read) {
     const auto asked = take_read(read.context);
     if (!asked) return;
     ++let_down_;
-    count(to_string(read.why));
+    ++failed_[to_string(read.why)];
     answers_.push_back(
         {.client = asked->operation.client, .id = asked->operation.id, .done = false});
 }
@@ -124,7 +120,7 @@ void Requests::skipped(raft::Index through) {
 
 void Requests::crashed() {
     for (std::size_t n = waiting_.size() + reads_.size(); n > 0; --n)
-        count("crashed");
+        ++failed_["crashed"];
     waiting_.clear();
     reads_.clear();
     answers_.clear();
@@ -145,9 +141,8 @@ void Requests::add_to(sim::RequestsReport& report) const {
     report.answered += answered_;
     report.open += waiting_.size() + reads_.size();
     for (const auto& [why, times] : failed_) {
-        const auto known = std::find_if(
-            report.failed.begin(), report.failed.end(),
-            [why = why](const auto& reason) { return reason.word == why; });
+        const auto known =
+            std::ranges::find(report.failed, why, &sim::RequestsReport::Reason::word);
         if (known == report.failed.end()) {
             report.failed.push_back({std::string(why), times});
         } else {

@@ -16,8 +16,6 @@
 #include <promtact/raft/status.hpp>
 #include <promtact/sim/session.hpp>
 
-#include "witness.hpp"
-
 namespace promtact::raft_sim {
 
 class Requests {
@@ -70,7 +68,6 @@ class Requests {
         std::uint64_t since = 0;
     };
     void unknown(const Waiting& waiting, std::string_view why);
-    void count(std::string_view why);
 
     std::map<raft::Index, Waiting> waiting_{};
     std::map<std::uint64_t, WaitingRead> reads_{}; // by context

@@ -91,14 +91,14 @@ std::vector<sim::SettingRange> setting_ranges() {
 }
 
 std::optional<sim::Objection> refusal(const Scenario& scenario) {
-    raft::Options options = settings_of(scenario).raft;
+    const Settings settings = settings_of(scenario);
+    raft::Options options = settings.raft;
     options.id = 1;
     options.incarnation = 1;
     const auto valid = raft::validate(options);
     const std::string why = valid ? "" : valid.error().context;
     if (!valid)
         return sim::Objection{"settings", in_words_of_settings(why.substr(why.find(": ") + 2))};
-    const Settings settings = settings_of(scenario);
     if (settings.search_promotion && settings.nodes < 4)
         return sim::Objection{"settings", "searchPromotion needs at least 4 nodes"};
     const auto disk = std::ranges::find(scenario.faults, FaultKind::disk, &Fault::kind);

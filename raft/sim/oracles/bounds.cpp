@@ -62,10 +62,9 @@ std::uint64_t batch_ticks(const Settings& settings) {
 bool is_calm(const engine::RunConfig& config, const Settings& settings) {
     const raft::Options& options = settings.raft;
     if (options.stall_ticks > 0 && batch_ticks(settings) >= options.stall_ticks) return false;
-    const bool disturbed =
-        std::any_of(config.faults.begin(), config.faults.end(), [](const Fault& fault) {
-            return fault.end == end_of_run && fault.kind != FaultKind::restart;
-        });
+    const bool disturbed = std::ranges::any_of(config.faults, [](const Fault& fault) {
+        return fault.end == end_of_run && fault.kind != FaultKind::restart;
+    });
     return !disturbed && config.drop <= Permille(20).to_ppm() &&
            2 * (longest_way(config) + options.heartbeat_ticks) < options.election_ticks;
 }
@@ -76,8 +75,7 @@ bool starts_after(const engine::RunConfig& config, NodeId node, const Fault& fau
         const bool restarts = other.kind == FaultKind::restart && other.start >= fault.end;
         const bool returns =
             other.kind == FaultKind::crash && other.end >= fault.end && other.end != end_of_run;
-        return (restarts || returns) &&
-               std::find(other.a.begin(), other.a.end(), node) != other.a.end();
+        return (restarts || returns) && std::ranges::contains(other.a, node);
     });
 }
 
@@ -86,9 +84,8 @@ bool all_start_again(const engine::RunConfig& config) {
     return std::all_of(config.faults.begin(), config.faults.end(), [&config](const Fault& fault) {
         if (damages(fault)) return true; // see has_failed()
         if (!fails(fault) || fault.end == end_of_run) return true;
-        return std::all_of(fault.a.begin(), fault.a.end(), [&](NodeId node) {
-            return starts_after(config, node, fault);
-        });
+        return std::ranges::all_of(
+            fault.a, [&](NodeId node) { return starts_after(config, node, fault); });
     });
 }
 
@@ -182,8 +179,7 @@ Bounds::Bounds(const Engine& engine, Cluster& cluster)
       healed_(engine::healed_core(engine.config(), std::as_const(cluster).nodes())),
       within_(within(cluster.settings(), engine.config())), transfers_(engine, cluster),
       timely_(is_timely(cluster.settings(), engine.config())),
-      may_compact_(
-          std::none_of(engine.config().faults.begin(), engine.config().faults.end(), fails)),
+      may_compact_(std::ranges::none_of(engine.config().faults, fails)),
       calm_(is_calm(engine.config(), cluster.settings())),
       applied_lately_(16 * (cluster.settings().sync_ticks_max + 1)) {
     // Of each link: windows both ways, heartbeats and their answers while they travel, copies.
@@ -210,8 +206,7 @@ std::span<const std::string_view> Bounds::properties() {
 }
 
 std::optional<engine::Broken> Bounds::broken(std::string_view property, std::string text) {
-    PROMTACT_ASSERT(
-        std::find(properties().begin(), properties().end(), property) != properties().end());
+    PROMTACT_ASSERT(std::ranges::contains(properties(), property));
     if (cluster_.settings().to_the_end) {
         cluster_.ghost().note(property);
         return std::nullopt;

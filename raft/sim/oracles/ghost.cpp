@@ -6,7 +6,6 @@
 
 #include <algorithm>
 #include <array>
-#include <numeric>
 
 #include <promtact/base/assert.hpp>
 
@@ -18,9 +17,7 @@ namespace promtact::raft_sim {
 Ghost::Ghost(const Settings& settings, const std::vector<Member>& members)
     : settings_(settings), members_(&members), lives_(members.size()),
       durable_terms_(members.size()), promises_(members.size()), learnt_(members.size()) {
-    std::vector<raft::NodeId> voters(settings.voters);
-    std::iota(voters.begin(), voters.end(), raft::NodeId{1});
-    configurations_[0] = raft::make_configuration(std::move(voters));
+    configurations_[0] = first_image(settings, 1).snapshot.configuration;
     for (const Member& member : members)
         on_open(member.core());
 }
@@ -60,8 +57,7 @@ std::span<const std::string_view> Ghost::properties() {
 }
 
 void Ghost::breaks(std::string property, std::string text, std::string key) {
-    PROMTACT_ASSERT(
-        std::find(properties().begin(), properties().end(), property) != properties().end());
+    PROMTACT_ASSERT(std::ranges::contains(properties(), property));
     if (settings_.to_the_end) return note(property);
     if (found_) return;
     found_ = Found{std::move(property), {.text = std::move(text), .key = std::move(key)}};
@@ -275,16 +271,6 @@ void Ghost::look_at_disks(
         "entry " + number(index) + " of term " + number(term) + ", as " + who(core.id()) +
             (leads ? " commits it" : " begins anew"),
         "no quorum");
-}
-
-void Ghost::fold(TraceHash& hash) const {
-    for (const auto& [term, leader] : leaders_)
-        hash.add<2>({{term, leader}});
-    for (const auto& [voter, vote] : votes_)
-        hash.add<3>({{voter.first, voter.second, vote}});
-    hash.add<2>({{committed_, committed_term_}});
-    for (const Applied& one : applied_)
-        hash.add<4>({{one.term, one.content.low, one.state.low, one.has_state ? 1U : 0U}});
 }
 
 } // namespace promtact::raft_sim

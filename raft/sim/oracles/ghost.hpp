@@ -17,35 +17,50 @@
 #include <vector>
 
 #include <promtact/engine/invariant.hpp>
+#include <promtact/kv/command.hpp>
 
 #include "member.hpp"
 #include "sights.hpp"
 
 namespace promtact::raft_sim {
 
-class Ghost final : public Witness {
+/// A read that was answered.
+struct ServedRead {
+    raft::Index committed = 0; // by anybody, when it was asked
+    raft::Index index = 0;     // at which it was answered
+    raft::Index applied = 0;   // by the state machine then
+    bool asked = true;         // and not answered before
+};
+
+class Ghost {
   public:
     /// Lifetime: members outlive it.
     Ghost(const Settings& settings, const std::vector<Member>& members);
     Ghost(const Ghost&) = delete;
     Ghost& operator=(const Ghost&) = delete;
-    ~Ghost() override = default;
 
     // What members tell.
-    void on_open(const raft::Core& core) override;
-    void on_possible_loss(raft::NodeId member, const raft::Image& before) override;
-    void on_state(const raft::Core& core) override;
-    void on_entries(const raft::Core& core, const raft::Entries& entries) override;
-    void on_installed(const raft::Core& core, const raft::SnapshotMeta& meta) override;
-    void on_taken(const raft::Core& core) override;
-    void on_send(const raft::Core& core, const raft::Message& message) override;
-    void on_apply(const raft::Core& core, const raft::Entry& entry) override;
-    void on_digest(raft::NodeId member, raft::Index index, const Digest128& digest) override;
-    void on_request(raft::NodeId member, raft::Index index, const kv::Request& request) override;
-    void on_snapshot(const raft::Core& core, const raft::SnapshotMeta& meta) override;
-    void on_read(raft::NodeId member, const ServedRead& read) override;
-    void on_trouble(raft::NodeId member, std::string_view what) override;
-    [[nodiscard]] raft::Index committed() const override { return committed_; }
+    void on_open(const raft::Core& core);
+    /// The scenario corrupts this member's disk, which held `before`, and its store has noticed.
+    void on_possible_loss(raft::NodeId member, const raft::Image& before);
+    /// After every input and every take().
+    void on_state(const raft::Core& core);
+    void on_entries(const raft::Core& core, const raft::Entries& entries);
+    void on_installed(const raft::Core& core, const raft::SnapshotMeta& meta);
+    /// Everything of one take() was told.
+    void on_taken(const raft::Core& core);
+    void on_send(const raft::Core& core, const raft::Message& message);
+    void on_apply(const raft::Core& core, const raft::Entry& entry);
+    /// The state after the entry at `index`.
+    void on_digest(raft::NodeId member, raft::Index index, const Digest128& digest);
+    /// A request of a session was carried out by the entry at `index`, and not merely answered.
+    void on_request(raft::NodeId member, raft::Index index, const kv::Request& request);
+    void on_snapshot(const raft::Core& core, const raft::SnapshotMeta& meta);
+    void on_read(raft::NodeId member, const ServedRead& read);
+    /// The core refuses what it asked for itself, or what its own disk holds.
+    void on_trouble(raft::NodeId member, std::string_view what);
+    /// The highest index that any leader has committed.
+    [[nodiscard]] raft::Index committed() const noexcept { return committed_; }
 
     // What the cluster tells: before a member is ticked, and around a message.
     void on_tick(const raft::Core& core, std::uint64_t ticks = 1);
@@ -90,8 +105,6 @@ class Ghost final : public Witness {
     [[nodiscard]] raft::Term highest_term() const noexcept { return highest_term_; }
     [[nodiscard]] const Sights& seen() const noexcept { return seen_; }
     void see(Sight sight) noexcept { ++seen_[static_cast<std::size_t>(sight)]; }
-    /// Everything of the history that a later judgement may depend on.
-    void fold(TraceHash& hash) const;
 
   private:
     void breaks(std::string property, std::string text, std::string key);
@@ -174,7 +187,6 @@ class Ghost final : public Witness {
     void look_at_who_may_act(const raft::Core& core);
     [[nodiscard]] bool can_act(const raft::Core& core) const;
     void note_committed(const raft::Entry& entry);
-    [[nodiscard]] const Version* version_at(const Life& life, raft::Index index) const;
     // ghost_promises.cpp
     void look_at_vote(const raft::Core& core, const raft::Message& message);
     void look_at_promise(const raft::Core& core, const raft::Message& message);

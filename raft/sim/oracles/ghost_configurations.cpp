@@ -209,17 +209,12 @@ void Ghost::note_committed(const raft::Entry& entry) {
     configurations_[entry.index] = decoded(entry.data);
 }
 
-const Ghost::Version* Ghost::version_at(const Life& life, raft::Index index) const {
-    const Version* found = nullptr;
-    for (const Version& version : life.configurations)
-        if (version.index <= index) found = &version;
-    return found;
-}
-
 /// S14: a snapshot is of what is committed, with the configuration of its index.
 void Ghost::on_snapshot(const raft::Core& core, const raft::SnapshotMeta& meta) {
     Life& mine = life(core.id());
-    const Version* version = version_at(mine, meta.index);
+    const Version* version = nullptr;
+    for (const Version& one : mine.configurations)
+        if (one.index <= meta.index) version = &one;
     if (meta.index > committed_ || meta.index > core.commit())
         breaks("snapshots are of what is committed", who(core.id()), "too new");
     if (meta.index < applied_.size() && applied_[meta.index].term != meta.term)

@@ -6,13 +6,16 @@
 
 #include <algorithm>
 #include <functional>
+#include <optional>
 #include <set>
 #include <string>
 
 #include <promtact/base/text.hpp>
 #include <promtact/base/trace_hash.hpp>
+#include <promtact/engine/invariant.hpp>
 #include <promtact/raft/entries.hpp>
 #include <promtact/raft/memory_store.hpp>
+#include <promtact/raft/message.hpp>
 #include <promtact/raft_sim/protocol.hpp>
 
 namespace promtact::raft_sim {
@@ -54,5 +57,8 @@ inline raft::Term last_term_on(const raft::Image& disk) {
         return disk.snapshot.term;
     return disk.entries.rbegin()->second.term;
 }
+
+/// S11: how a crash at the moment of sending would break what the message promises, if it would.
+std::optional<engine::Broken> unkept_promise(const raft::Image& disk, const raft::Message& message);
 
 } // namespace promtact::raft_sim

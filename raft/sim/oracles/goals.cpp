@@ -26,14 +26,9 @@ bool trails(const Member& member) {
     const raft::Core& core = member.core();
     return core.log().base() > 0 && core.log().base() < core.snapshot().index;
 }
-bool dropped_impossible(const Member& member) {
-    return member.core().counters().dropped_for(raft::Drop::impossible) > 0;
-}
-bool dropped_stranger(const Member& member) {
-    return member.core().counters().dropped_for(raft::Drop::stranger) > 0;
-}
-bool dropped_leased(const Member& member) {
-    return member.core().counters().dropped_for(raft::Drop::leased) > 0;
+template <raft::Drop Why>
+bool dropped(const Member& member) {
+    return member.core().counters().dropped_for(Why) > 0;
 }
 /// Any other would have stood for election before.
 bool lets_others_stand(const Member& member) {
@@ -64,7 +59,8 @@ const std::vector<GoalRow>& goal_rows() {
         {.sentence = "proposals fail with their leadership", .tally = &Tally::leaderships_lost},
         {.sentence = "a pre-vote is refused", .sight = Sight::pre_vote_refused},
         {.sentence = "a pre-vote teaches a higher term", .counter = &Counters::terms_learnt},
-        {.sentence = "a vote is refused for a leader that is heard", .holds = dropped_leased},
+        {.sentence = "a vote is refused for a leader that is heard",
+         .holds = dropped<raft::Drop::leased>},
         {.sentence = "who is not preferred lets others stand first", .holds = lets_others_stand},
         {.sentence = "a leader without a quorum gives up", .counter = &Counters::quorum_lost},
         {.sentence = "a leader whose disk hangs gives up", .counter = &Counters::stalls},
@@ -86,8 +82,8 @@ const std::vector<GoalRow>& goal_rows() {
          .counter = &Counters::changes_undone},
         {.sentence = "a leader that was removed makes room", .counter = &Counters::retired},
         {.sentence = "a change is refused as no quorum answers", .tally = &Tally::changes_refused},
-        {.sentence = "a message from outside is dropped", .holds = dropped_stranger},
-        {.sentence = "an impossible message is dropped", .holds = dropped_impossible},
+        {.sentence = "a message from outside is dropped", .holds = dropped<raft::Drop::stranger>},
+        {.sentence = "an impossible message is dropped", .holds = dropped<raft::Drop::impossible>},
         {.sentence = "a snapshot is installed", .counter = &Counters::snapshots_installed},
         {.sentence = "a snapshot goes on where it stopped",
          .counter = &Counters::snapshots_resumed},
@@ -109,13 +105,12 @@ const std::vector<GoalRow>& goal_rows() {
 
 bool is_reached(const GoalRow& row, const Cluster& cluster) {
     if (row.sight) return cluster.ghost().seen()[static_cast<std::size_t>(*row.sight)] > 0;
-    return std::any_of(
-        cluster.members().begin(), cluster.members().end(), [&row](const Member& member) {
-            if (row.holds) return row.holds(member);
-            if (row.tally != nullptr) return member.tally().*row.tally > 0;
-            return member.core().counters().*row.counter > 0 ||
-                   member.counters_before().*row.counter > 0;
-        });
+    return std::ranges::any_of(cluster.members(), [&row](const Member& member) {
+        if (row.holds) return row.holds(member);
+        if (row.tally != nullptr) return member.tally().*row.tally > 0;
+        return member.core().counters().*row.counter > 0 ||
+               member.counters_before().*row.counter > 0;
+    });
 }
 
 } // namespace

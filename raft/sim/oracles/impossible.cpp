@@ -16,21 +16,6 @@ using raft::MessageType;
 using raft::SnapshotChunk;
 constexpr std::uint64_t beyond = raft::number_max + 1;
 
-/// Adds copies of a message, each spoiled in another way.
-class Spoiler {
-  public:
-    Spoiler(std::vector<Message>& all, Message right) : all_(all), right_(std::move(right)) {}
-    template <class Spoil>
-    Spoiler& with(Spoil spoil) {
-        spoil(all_.emplace_back(right_));
-        return *this;
-    }
-
-  private:
-    std::vector<Message>& all_;
-    Message right_;
-};
-
 raft::Entries one_entry(
     raft::Index index, raft::Term term, EntryKind kind = EntryKind::command,
     std::vector<std::byte> data = {std::byte{1}}) {
@@ -38,37 +23,31 @@ raft::Entries one_entry(
 }
 
 void spoil_heads(std::vector<Message>& all, const Message& heartbeat, std::uint64_t term_jump_max) {
-    Spoiler(all, heartbeat)
-        .with([](Message& m) { m.type = static_cast<MessageType>(200); })
-        .with([](Message& m) { m.from = raft::no_node; })
-        .with([](Message& m) { m.from = m.to; })
-        .with([](Message& m) { ++m.to; })
-        .with([](Message& m) { m.term = 0; })
-        .with([](Message& m) { m.term = beyond; })
-        .with([term_jump_max](Message& m) { m.term += term_jump_max + 1; })
-        .with([](Message& m) { m.log_term = beyond; })
-        .with([](Message& m) { m.index = beyond; })
-        .with([](Message& m) { m.commit = beyond; })
-        .with([](Message& m) { m.hint = beyond; })
-        .with([](Message& m) { m.hint_term = beyond; })
-        .with([](Message& m) { m.entries = one_entry(1, m.term); })
-        .with([](Message& m) { m.chunk = std::make_shared<const SnapshotChunk>(); }); // shared
+    const auto copy = [&]() -> Message& { return all.emplace_back(heartbeat); };
+    copy().type = static_cast<MessageType>(200);
+    copy().from = raft::no_node;
+    copy().from = heartbeat.to;
+    ++copy().to;
+    copy().term = 0;
+    copy().term = beyond;
+    copy().term += term_jump_max + 1;
+    copy().log_term = beyond;
+    copy().index = beyond;
+    copy().commit = beyond;
+    copy().hint = beyond;
+    copy().hint_term = beyond;
+    copy().entries = one_entry(1, heartbeat.term);
+    copy().chunk = std::make_shared<const SnapshotChunk>(); // shared
 }
 
 /// Requires: last.index is the receiver's last entry, so that the entries would fit
 void spoil_entries(std::vector<Message>& all, const Message& append) {
-    Spoiler(all, append)
-        .with([](Message& m) { m.log_term = m.term + 1; })
-        .with([](Message& m) { m.entries = one_entry(m.index + 2, m.term); })
-        .with([](Message& m) { m.entries = one_entry(m.index + 1, 0); })
-        .with([](Message& m) { m.entries = one_entry(m.index + 1, m.term + 1); })
-        .with([](Message& m) {
-            m.entries = one_entry(m.index + 1, m.term, static_cast<EntryKind>(9));
-        })
-        .with([](Message& m) { m.entries = one_entry(m.index + 1, m.term, EntryKind::noop); })
-        .with([](Message& m) {
-            m.entries = one_entry(m.index + 1, m.term, EntryKind::configuration);
-        });
+    all.emplace_back(append).log_term = append.term + 1;
+    all.emplace_back(append).entries = one_entry(append.index + 2, append.term);
+    all.emplace_back(append).entries = one_entry(append.index + 1, 0);
+    all.emplace_back(append).entries = one_entry(append.index + 1, append.term + 1);
+    for (const auto kind : {static_cast<EntryKind>(9), EntryKind::noop, EntryKind::configuration})
+        all.emplace_back(append).entries = one_entry(append.index + 1, append.term, kind);
 }
 
 void spoil_chunks(std::vector<Message>& all, const Message& snapshot) {

@@ -7,7 +7,6 @@
 #include <promtact/raft/configuration_entry.hpp>
 
 #include "oracles/ghost_internal.hpp"
-#include "oracles/promises.hpp"
 
 namespace promtact::raft_sim {
 namespace {
