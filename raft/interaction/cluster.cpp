@@ -46,10 +46,6 @@ Core* Cluster::core(NodeId id) {
     return found == nodes_.end() ? nullptr : &found->second->core;
 }
 
-const NodeState& Cluster::visible(NodeId id) const {
-    return nodes_.at(id)->visible;
-}
-
 NodeState Cluster::present(NodeId id) const {
     NodeState state = state_of(nodes_.at(id)->core, offset_);
     state.answers_late = nodes_.at(id)->answers_late;
@@ -58,10 +54,6 @@ NodeState Cluster::present(NodeId id) const {
 
 NodeState Cluster::stored(NodeId id) const {
     return stored_state_of(nodes_.at(id)->store.image(), offset_);
-}
-
-void Cluster::set_timeout(NodeId id, std::uint64_t ticks) {
-    nodes_.at(id)->timeout = ticks;
 }
 
 void Cluster::tick(NodeId id, std::uint64_t ticks) {
@@ -104,11 +96,8 @@ SnapshotChunkRef Cluster::newest_snapshot(const Node& node) {
 
 bool Cluster::send_snapshot(NodeId from, NodeId to) {
     Node& node = *nodes_.at(from);
-    Message message;
-    message.type = MessageType::snapshot;
-    message.from = from;
-    message.to = to;
-    message.term = node.core.term();
+    Message message{
+        .type = MessageType::snapshot, .from = from, .to = to, .term = node.core.term()};
     message.chunk = newest_snapshot(node);
     if (message.chunk == nullptr) return false;
     flights_.push_back({.message = std::move(message)});

@@ -43,7 +43,7 @@ class Cluster {
     [[nodiscard]] Core* core(NodeId id);
 
     /// The state that a node had when it handed out its last batch.
-    [[nodiscard]] const NodeState& visible(NodeId id) const;
+    [[nodiscard]] const NodeState& visible(NodeId id) const { return nodes_.at(id)->visible; }
     /// The state it has now.
     [[nodiscard]] NodeState present(NodeId id) const;
     /// Its log as far as it is durable.
@@ -57,7 +57,7 @@ class Cluster {
 
     /// Time passes. A node with a timeout stands for election when it has heard nobody for so long.
     void tick(NodeId id, std::uint64_t ticks);
-    void set_timeout(NodeId id, std::uint64_t ticks);
+    void set_timeout(NodeId id, std::uint64_t ticks) { nodes_.at(id)->timeout = ticks; }
     /// A follower does not know its leader any more: what a restart does to it.
     Result<void> forget_leader(NodeId id);
     /// Sends a snapshot of what is applied. False when there is none.

@@ -53,16 +53,8 @@ Subject subject_of(std::span<const Stanza> stanzas) {
 }
 
 Runner make_runner(Subject subject) {
-    switch (subject) {
-    case Subject::quorum:
-        return run_quorum;
-    case Subject::confchange:
-        return ConfchangeRunner{};
-    case Subject::interaction:
-        break;
-    }
-    PROMTACT_ASSERT(false);
-    return {};
+    PROMTACT_ASSERT(subject != Subject::interaction);
+    return subject == Subject::quorum ? Runner(run_quorum) : Runner(ConfchangeRunner{});
 }
 
 } // namespace promtact::raft::interaction

@@ -3,7 +3,6 @@
 #include "confchange_runner.hpp"
 
 #include <algorithm>
-#include <array>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -16,23 +15,18 @@
 namespace promtact::raft::interaction {
 namespace {
 
-struct Row {
-    ChangeRefusal refusal{};
-    std::string_view text{};
-};
 /// How the files say what our functions say in their own words.
-constexpr std::array refusals{
-    Row{ChangeRefusal::already_joint, "config is already joint"},
-    Row{ChangeRefusal::not_joint, "can't leave a non-joint config"},
-    Row{ChangeRefusal::simple_while_joint, "can't apply simple config change in joint config"},
-    Row{ChangeRefusal::joint_without_voter, "can't make a zero-voter config joint"},
-    Row{ChangeRefusal::removes_all_voters, "removed all voters"},
-    Row{ChangeRefusal::several_voters,
-        "more than one voter changed without entering joint config"}};
+constexpr std::pair<ChangeRefusal, std::string_view> refusals[] = {
+    {ChangeRefusal::already_joint, "config is already joint"},
+    {ChangeRefusal::not_joint, "can't leave a non-joint config"},
+    {ChangeRefusal::simple_while_joint, "can't apply simple config change in joint config"},
+    {ChangeRefusal::joint_without_voter, "can't make a zero-voter config joint"},
+    {ChangeRefusal::removes_all_voters, "removed all voters"},
+    {ChangeRefusal::several_voters, "more than one voter changed without entering joint config"}};
 
 std::string refusal_text(const Error& error) {
-    for (const Row& row : refusals)
-        if (error.context == to_string(row.refusal)) return std::string(row.text);
+    for (const auto& [refusal, text] : refusals)
+        if (error.context == to_string(refusal)) return std::string(text);
     return error.context;
 }
 
@@ -41,7 +35,7 @@ Result<bool> read_auto_leave(const Stanza& stanza) {
     if (argument == nullptr) return false;
     if (argument->values == std::vector<std::string>{"true"}) return true;
     if (argument->values == std::vector<std::string>{"false"}) return false;
-    return Error{Errc::invalid_argument, 0, "autoleave is neither true nor false"};
+    return bad("autoleave is neither true nor false");
 }
 
 Result<Configuration> change(
@@ -67,10 +61,9 @@ Result<std::string> ConfchangeRunner::operator()(const Stanza& stanza) {
     ++last_index_;
     if (stanza.command != "simple" && stanza.command != "enter-joint" &&
         stanza.command != "leave-joint")
-        return Error{Errc::invalid_argument, 0, "unknown command " + stanza.command};
+        return bad("unknown command " + stanza.command);
     PROMTACT_TRY_ASSIGN(const auto steps, read_steps(stanza.input));
-    if (stanza.command == "leave-joint" && !steps.empty())
-        return Error{Errc::invalid_argument, 0, "leave-joint takes no input"};
+    if (stanza.command == "leave-joint" && !steps.empty()) return bad("leave-joint takes no input");
     auto after = change(stanza, configuration_, steps);
     if (!after && after.error().code != Errc::refused) return std::move(after).error();
     if (!after) return refusal_text(after.error()) + "\n";

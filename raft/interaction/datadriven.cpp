@@ -48,22 +48,21 @@ std::vector<std::string> split_list(std::string_view list) {
 Result<Argument> take_argument(std::string_view& rest) {
     PROMTACT_ASSERT(!rest.empty());
     const std::string_view all = rest;
-    const auto bad = [all](const char* why) {
-        return Error{Errc::invalid_argument, 0, promtact::detail::quoted(all) + " " + why};
-    };
+    const auto wrong = [all](const char* why) { return bad(promtact::detail::quoted(all) + why); };
     Argument argument;
     argument.key = take_while(rest, name_extra);
-    if (argument.key.empty()) return bad("does not begin with a word");
+    if (argument.key.empty()) return wrong(" does not begin with a word");
     if (rest.starts_with("=(")) {
         const std::size_t close = rest.find(')');
-        if (close == std::string_view::npos) return bad("has no closing parenthesis");
+        if (close == std::string_view::npos) return wrong(" has no closing parenthesis");
         argument.values = split_list(rest.substr(2, close - 2));
         rest.remove_prefix(close + 1);
     } else if (rest.starts_with('=')) {
         rest.remove_prefix(1);
         argument.values.emplace_back(take_while(rest, value_extra));
     }
-    if (!rest.empty() && rest.front() != ' ') return bad("is not a word, key=value or key=(a,b)");
+    if (!rest.empty() && rest.front() != ' ')
+        return wrong(" is not a word, key=value or key=(a,b)");
     return argument;
 }
 
@@ -87,7 +86,7 @@ class Lines {
 
     [[nodiscard]] Error error(const std::string& what) const { return error_at(number_, what); }
     [[nodiscard]] static Error error_at(std::size_t line, const std::string& what) {
-        return {Errc::invalid_argument, 0, "line " + std::to_string(line) + ": " + what};
+        return bad("line " + std::to_string(line) + ": " + what);
     }
 
   private:
@@ -106,19 +105,15 @@ Result<std::string> read_long_output(Lines& lines) {
     PROMTACT_ASSERT(begin > 0);
     std::string output;
     while (const auto line = lines.next()) {
-        if (*line == separator) {
-            const auto second = lines.next();
-            if (second == separator) {
-                const auto blank = lines.next();
-                if (blank.has_value() && !blank->empty())
-                    return lines.error("a blank line must follow the end of the output");
-                return output;
-            }
-            append_line(output, *line);
-            if (second.has_value()) append_line(output, *second);
-            continue;
+        const auto second = *line == separator ? lines.next() : std::nullopt;
+        if (second == separator) {
+            const auto blank = lines.next();
+            if (blank.has_value() && !blank->empty())
+                return lines.error("a blank line must follow the end of the output");
+            return output;
         }
         append_line(output, *line);
+        if (second.has_value()) append_line(output, *second);
     }
     return Lines::error_at(begin, "the output that begins here does not end");
 }
@@ -168,6 +163,12 @@ const Argument* Stanza::find(std::string_view key) const noexcept {
     return nullptr;
 }
 
+std::optional<std::string_view> Stanza::value(std::string_view key) const noexcept {
+    const Argument* argument = find(key);
+    if (argument == nullptr || argument->values.empty()) return std::nullopt;
+    return argument->values.front();
+}
+
 Result<Stanza> parse_command(std::string_view line) {
     Stanza stanza;
     std::string_view rest = trimmed(line);
@@ -180,9 +181,7 @@ Result<Stanza> parse_command(std::string_view line) {
             continue;
         }
         if (!argument.values.empty())
-            return Error{
-                Errc::invalid_argument, 0,
-                promtact::detail::quoted(line) + " has a value for its command"};
+            return bad(promtact::detail::quoted(line) + " has a value for its command");
         stanza.command = std::move(argument.key);
         first = false;
     }

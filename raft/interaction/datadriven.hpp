@@ -14,8 +14,10 @@
 #pragma once
 
 #include <cstddef>
+#include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include <promtact/base/result.hpp>
@@ -38,7 +40,17 @@ struct Stanza {
 
     /// The argument of that name, nullptr without one.
     [[nodiscard]] const Argument* find(std::string_view key) const noexcept;
+    /// The first value of that argument, nothing without one.
+    [[nodiscard]] std::optional<std::string_view> value(std::string_view key) const noexcept;
+    /// The name of the argument at that position, empty without one.
+    [[nodiscard]] std::string_view word(std::size_t position) const noexcept {
+        return position < arguments.size() ? arguments[position].key : std::string_view();
+    }
 };
+
+inline Error bad(std::string what) {
+    return {Errc::invalid_argument, 0, std::move(what)};
+}
 
 /// Splits a command line. Errors: invalid_argument naming the word that is not of the form
 Result<Stanza> parse_command(std::string_view line);

@@ -8,6 +8,7 @@
 
 #include <promtact/base/os/list_directory.hpp>
 #include <promtact/base/os/read_file.hpp>
+#include <promtact/base/text/format.hpp>
 
 #include "interaction_runner.hpp"
 
@@ -18,24 +19,14 @@ constexpr Bytes file_bytes_max{16 << 20};
 constexpr int depth_max = 8; // of directories, against links that lead back
 
 FileReport compare_file(const std::filesystem::path& path, std::string name) {
-    FileReport report;
-    report.name = std::move(name);
-    auto text = read_text_file(path, file_bytes_max);
-    if (!text) {
-        report.error = text.error().context;
-        return report;
-    }
-    auto stanzas = parse_stanzas(*text);
-    if (!stanzas) {
-        report.error = stanzas.error().context;
-        return report;
-    }
-    report.subject = subject_of(*stanzas);
-    if (stanzas->empty()) report.error = "no stanza in it";
-    report.comparison = report.subject == Subject::interaction
-                            ? compare_states(*stanzas)
-                            : compare(*stanzas, make_runner(report.subject));
-    return report;
+    const auto text = read_text_file(path, file_bytes_max);
+    const auto stanzas = text ? parse_stanzas(*text) : text.error();
+    if (!stanzas) return {std::move(name), stanzas.error().context};
+    const Subject subject = subject_of(*stanzas);
+    return {
+        std::move(name), stanzas->empty() ? "no stanza in it" : "",
+        subject == Subject::interaction ? compare_states(*stanzas)
+                                        : compare(*stanzas, make_runner(subject))};
 }
 
 Result<void> compare_below(
@@ -96,9 +87,7 @@ bool DirectoryReport::passed() const noexcept {
 
 std::size_t DirectoryReport::compared() const noexcept {
     return static_cast<std::size_t>(
-        std::count_if(files.begin(), files.end(), [](const FileReport& file) {
-            return file.comparison.stanzas > 0;
-        }));
+        std::ranges::count_if(files, [](const auto& file) { return file.comparison.stanzas > 0; }));
 }
 
 Result<DirectoryReport> compare_directory(const std::filesystem::path& path) {
@@ -123,12 +112,12 @@ std::string to_string(const DirectoryReport& report, std::size_t differences_max
         stanzas += file.comparison.stanzas;
         equal += file.comparison.equal;
     }
-    std::string intended_text;
+    text += format_text(
+        "{} files, {} compared: {} stanzas, {} equal\n", report.files.size(), report.compared(),
+        stanzas, equal);
     for (const auto& [reason, count] : intended)
-        intended_text += "  " + reason + ": " + std::to_string(count) + "\n";
-    return text + std::to_string(report.files.size()) + " files, " +
-           std::to_string(report.compared()) + " compared: " + std::to_string(stanzas) +
-           " stanzas, " + std::to_string(equal) + " equal\n" + intended_text;
+        text += format_text("  {}: {}\n", reason, count);
+    return text;
 }
 
 } // namespace promtact::raft::interaction

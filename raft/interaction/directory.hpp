@@ -17,8 +17,7 @@
 namespace promtact::raft::interaction {
 
 struct FileReport {
-    std::string name{}; // relative to the directory
-    Subject subject = Subject::quorum;
+    std::string name{};  // relative to the directory
     std::string error{}; // the file cannot be read or is not of the form
     Comparison comparison{};
 };

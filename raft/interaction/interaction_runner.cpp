@@ -22,10 +22,6 @@ constexpr std::uint64_t election_ticks = 3;
 constexpr std::uint64_t nodes_max = 64;
 constexpr std::size_t rounds_max = 1000; // until nothing moves any more
 
-Error bad(std::string what) {
-    return {Errc::invalid_argument, 0, std::move(what)};
-}
-
 Result<std::vector<NodeId>> read_ids(const std::vector<std::string>& values) {
     std::vector<NodeId> ids;
     for (const std::string& value : values) {
@@ -62,28 +58,19 @@ bool is_true(const Stanza& stanza, std::string_view key) {
     return argument != nullptr && argument->values == std::vector<std::string>{"true"};
 }
 
-struct TypeName {
-    std::string_view name{};
-    MessageType type{};
-};
-constexpr std::array type_names{
-    TypeName{"MsgPreVote", MessageType::pre_vote},
-    TypeName{"MsgPreVoteResp", MessageType::pre_vote_reply},
-    TypeName{"MsgVote", MessageType::vote},
-    TypeName{"MsgVoteResp", MessageType::vote_reply},
-    TypeName{"MsgApp", MessageType::append},
-    TypeName{"MsgAppResp", MessageType::append_reply},
-    TypeName{"MsgHeartbeat", MessageType::heartbeat},
-    TypeName{"MsgHeartbeatResp", MessageType::heartbeat_reply},
-    TypeName{"MsgSnap", MessageType::snapshot},
-    TypeName{"MsgTimeoutNow", MessageType::timeout_now}};
+constexpr std::pair<std::string_view, MessageType> type_names[] = {
+    {"MsgPreVote", MessageType::pre_vote},    {"MsgPreVoteResp", MessageType::pre_vote_reply},
+    {"MsgVote", MessageType::vote},           {"MsgVoteResp", MessageType::vote_reply},
+    {"MsgApp", MessageType::append},          {"MsgAppResp", MessageType::append_reply},
+    {"MsgHeartbeat", MessageType::heartbeat}, {"MsgHeartbeatResp", MessageType::heartbeat_reply},
+    {"MsgSnap", MessageType::snapshot},       {"MsgTimeoutNow", MessageType::timeout_now}};
 
 Result<std::optional<MessageType>> type_of(const Stanza& stanza) {
-    const Argument* argument = stanza.find("type");
-    if (argument == nullptr || argument->values.empty()) return std::optional<MessageType>{};
-    for (const TypeName& row : type_names)
-        if (row.name == argument->values.front()) return std::optional(row.type);
-    return bad("message type " + argument->values.front() + " is not known");
+    const auto wanted = stanza.value("type");
+    if (!wanted) return std::optional<MessageType>{};
+    for (const auto& [name, type] : type_names)
+        if (name == *wanted) return std::optional(type);
+    return bad("message type " + std::string(*wanted) + " is not known");
 }
 
 /// As etcd's test environment sets its nodes up; nobody stands for election by himself, since who
@@ -114,13 +101,9 @@ Result<void> InteractionRunner::add_nodes(const Stanza& stanza) {
     PROMTACT_TRY_ASSIGN(plan.learners, ids_of(stanza, "learners"));
     PROMTACT_TRY_ASSIGN(plan.index, number_of(stanza, "index", 0));
     PROMTACT_TRY_ASSIGN(plan.options, options_of(stanza));
-    if (const Argument* content = stanza.find("content");
-        content != nullptr && !content->values.empty())
-        plan.content = content->values.front();
+    plan.content = stanza.value("content").value_or("");
     // With leases etcd's does not forget: somebody may count on it.
-    if (const Argument* reads = stanza.find("read-only");
-        reads != nullptr && !reads->values.empty())
-        lease_reads_ = reads->values.front() == "lease-based";
+    if (const auto reads = stanza.value("read-only")) lease_reads_ = *reads == "lease-based";
     plan.asynchronous = is_true(stanza, "async-storage-writes");
     for (std::uint64_t i = 0; i < counts[0]; ++i)
         PROMTACT_TRY(cluster_.add(plan));
@@ -170,23 +153,19 @@ Result<void> InteractionRunner::change_members(const Stanza& stanza) {
         return bad("which node proposes is not clear");
     ConfigurationChange change;
     PROMTACT_TRY_ASSIGN(change.steps, read_steps(stanza.input));
-    if (const Argument* transition = stanza.find("transition");
-        transition != nullptr && !transition->values.empty()) {
-        if (transition->values.front() == "explicit")
-            change.transition = Transition::joint_explicit;
-        if (transition->values.front() == "implicit")
-            change.transition = Transition::joint_implicit;
-    }
+    if (stanza.value("transition") == "explicit") change.transition = Transition::joint_explicit;
+    if (stanza.value("transition") == "implicit") change.transition = Transition::joint_implicit;
     cluster_.change(ids[0], change);
     return {};
 }
 
-Result<void> InteractionRunner::each(const Stanza& stanza, bool (*move)(Cluster&, NodeId)) {
+Result<void> InteractionRunner::process(const Stanza& stanza) {
     PROMTACT_TRY_ASSIGN(const auto ids, plain_ids(stanza));
     for (const NodeId id : ids) {
         if (cluster_.core(id) == nullptr)
             return bad("node " + std::to_string(id) + " is not there");
-        move(cluster_, id);
+        if (stanza.command == "process-ready") cluster_.process(id);
+        if (stanza.command == "process-append-thread") cluster_.complete(id);
     }
     return {};
 }
@@ -195,13 +174,10 @@ Result<void> InteractionRunner::each(const Stanza& stanza, bool (*move)(Cluster&
 Result<void> InteractionRunner::act(const Stanza& stanza, NodeId id) {
     Core& core = *cluster_.core(id);
     const std::string& command = stanza.command;
-    const auto word = [&stanza](std::size_t at) {
-        return at < stanza.arguments.size() ? stanza.arguments[at].key : std::string();
-    };
     if (command == "campaign") {
         core.campaign();
     } else if (command == "propose") {
-        cluster_.propose(id, word(1));
+        cluster_.propose(id, stanza.word(1));
     } else if (command == "tick-heartbeat") {
         cluster_.tick(id, 1);
     } else if (command == "tick-election") {
@@ -212,13 +188,13 @@ Result<void> InteractionRunner::act(const Stanza& stanza, NodeId id) {
     } else if (command == "forget-leader") {
         return lease_reads_ ? Result<void>{} : cluster_.forget_leader(id);
     } else if (command == "send-snapshot") {
-        PROMTACT_TRY_ASSIGN(const NodeId to, parse_u64(word(1)));
+        PROMTACT_TRY_ASSIGN(const NodeId to, parse_u64(stanza.word(1)));
         if (!cluster_.send_snapshot(id, to)) return bad("there is nothing to send");
     } else if (command == "compact") {
-        PROMTACT_TRY_ASSIGN(const Index index, parse_u64(word(1)));
+        PROMTACT_TRY_ASSIGN(const Index index, parse_u64(stanza.word(1)));
         return cluster_.compact(id, index);
     } else if (command == "report-unreachable") {
-        PROMTACT_TRY_ASSIGN(const NodeId other, parse_u64(word(1)));
+        PROMTACT_TRY_ASSIGN(const NodeId other, parse_u64(stanza.word(1)));
         core.unreachable(other);
     } else {
         return bad("unknown command " + command);
@@ -235,14 +211,7 @@ Result<void> InteractionRunner::run(const Stanza& stanza) {
     if (command == "stabilize") return stabilize(stanza);
     if (command == "propose-conf-change") return change_members(stanza);
     if (command == "process-apply-thread") return {}; // ours apply as soon as they are told
-    if (command == "process-ready") {
-        return each(stanza, [](Cluster& cluster, NodeId id) {
-            cluster.process(id);
-            return true;
-        });
-    }
-    if (command == "process-append-thread")
-        return each(stanza, [](Cluster& cluster, NodeId id) { return cluster.complete(id); });
+    if (command == "process-ready" || command == "process-append-thread") return process(stanza);
     if (command == "transfer-leadership") {
         PROMTACT_TRY_ASSIGN(const NodeId from, number_of(stanza, "from", 0));
         PROMTACT_TRY_ASSIGN(const NodeId to, number_of(stanza, "to", 0));
@@ -251,8 +220,7 @@ Result<void> InteractionRunner::run(const Stanza& stanza) {
         core->transfer(to);
         return {};
     }
-    const auto first = stanza.arguments.empty() ? std::uint64_t{0}
-                                                : parse_u64(stanza.arguments[0].key).value_or(0);
+    const NodeId first = parse_u64(stanza.word(0)).value_or(0);
     if (cluster_.core(first) == nullptr) return bad("no node for command " + command);
     return act(stanza, first);
 }

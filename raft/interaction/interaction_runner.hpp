@@ -28,7 +28,7 @@ class InteractionRunner {
     Result<void> stabilize(const Stanza& stanza);
     Result<void> change_members(const Stanza& stanza);
     Result<void> act(const Stanza& stanza, NodeId id);
-    Result<void> each(const Stanza& stanza, bool (*move)(Cluster&, NodeId));
+    Result<void> process(const Stanza& stanza);
 
     Cluster cluster_{};
     bool lease_reads_ = false;

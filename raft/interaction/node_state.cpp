@@ -4,10 +4,10 @@
 
 #include <algorithm>
 #include <string_view>
-#include <type_traits>
 
 #include <promtact/base/assert.hpp>
 #include <promtact/base/bytes.hpp>
+#include <promtact/base/text/format.hpp>
 
 namespace promtact::raft::interaction {
 namespace {
@@ -26,14 +26,8 @@ void compare(
     std::vector<std::string>& found, std::string_view what, const std::optional<T>& known,
     const T& actual) {
     if (!known.has_value() || *known == actual) return;
-    std::string text(what);
-    if constexpr (std::is_same_v<T, Role>) {
-        text += " " + std::string(to_string(actual)) + " instead of ";
-        found.push_back(text + std::string(to_string(*known)));
-    } else {
-        found.push_back(
-            text + " " + std::to_string(actual) + " instead of " + std::to_string(*known));
-    }
+    using std::to_string;
+    found.push_back(format_text("{} {} instead of {}", what, to_string(actual), to_string(*known)));
 }
 
 LogLine line_of(Term term, EntryKind kind, std::string_view data) {

@@ -11,15 +11,12 @@
 
 #include <promtact/base/assert.hpp>
 #include <promtact/base/numbers.hpp>
+#include <promtact/base/text/format.hpp>
 #include <promtact/raft/configuration.hpp>
 #include <promtact/raft/quorum.hpp>
 
 namespace promtact::raft::interaction {
 namespace {
-
-Error bad_quorum(std::string what) {
-    return {Errc::invalid_argument, 0, std::move(what)};
-}
 
 struct Case {
     Configuration configuration{};   // outgoing is cfgj
@@ -32,7 +29,7 @@ Result<std::vector<NodeId>> read_set(const Argument& argument) {
     std::vector<NodeId> ids;
     for (const std::string& value : argument.values) {
         PROMTACT_TRY_ASSIGN(const NodeId id, parse_u64(value));
-        if (id == no_node) return bad_quorum(argument.key + " holds member 0");
+        if (id == no_node) return bad(argument.key + " holds member 0");
         ids.push_back(id);
     }
     return ids;
@@ -44,10 +41,10 @@ Result<Index> read_value(std::string_view command, const std::string& value) {
     if (command == "vote") {
         if (value == "y") return Index{2};
         if (value == "n") return Index{1};
-        return bad_quorum(promtact::detail::quoted(value) + " is not y, n or _");
+        return bad(promtact::detail::quoted(value) + " is not y, n or _");
     }
     PROMTACT_TRY_ASSIGN(const Index index, parse_u64(value));
-    if (index == 0) return bad_quorum("index 0 is written _");
+    if (index == 0) return bad("index 0 is written _");
     return index;
 }
 
@@ -69,20 +66,20 @@ Result<Case> read_case(const Stanza& stanza) {
         } else if (argument.key == (stanza.command == "vote" ? "votes" : "idx")) {
             values = argument.values;
         } else {
-            return bad_quorum("argument " + argument.key + " is not known");
+            return bad("argument " + argument.key + " is not known");
         }
     }
     std::size_t used = 0;
     for (const auto* set : {&made.configuration.voters, &made.configuration.outgoing}) {
         for (const NodeId id : *set) {
             if (made.given.contains(id)) continue;
-            if (used == values.size()) return bad_quorum("fewer values than members");
+            if (used == values.size()) return bad("fewer values than members");
             PROMTACT_TRY_ASSIGN(made.given[id], read_value(stanza.command, values[used]));
             made.members.push_back(id);
             ++used;
         }
     }
-    if (used != values.size()) return bad_quorum("more values than members");
+    if (used != values.size()) return bad("more values than members");
     PROMTACT_ASSERT(made.members.size() == made.given.size());
     sort_set(made.members);
     sort_set(made.configuration.voters);
@@ -97,16 +94,13 @@ std::string picture(const Case& what) {
     std::string text = std::string(width, ' ') + "    idx\n";
     for (const NodeId id : what.members) {
         const Index index = what.given.at(id);
-        const auto lower = std::count_if(what.given.begin(), what.given.end(), [index](auto& one) {
-            return one.second < index;
-        });
+        const auto lower =
+            std::ranges::count_if(what.given, [index](auto& one) { return one.second < index; });
         const auto bar = static_cast<std::size_t>(lower);
         PROMTACT_ASSERT(bar < width);
         text += index == 0 ? "?" + std::string(width, ' ')
                            : std::string(bar, 'x') + ">" + std::string(width - bar, ' ');
-        const std::string number = std::to_string(index);
-        text += " " + std::string(number.size() < 5 ? 5 - number.size() : 0, ' ') + number;
-        text += "    (id=" + std::to_string(id) + ")\n";
+        text += format_text(" {:5}    (id={})\n", index, id);
     }
     return text;
 }
@@ -144,15 +138,8 @@ std::string index_text(Index index) {
 }
 
 std::string vote_text(VoteResult result) {
-    switch (result) {
-    case VoteResult::pending:
-        return "VotePending";
-    case VoteResult::won:
-        return "VoteWon";
-    case VoteResult::lost:
-        return "VoteLost";
-    }
-    return "VoteUnknown";
+    if (result == VoteResult::pending) return "VotePending";
+    return result == VoteResult::won ? "VoteWon" : "VoteLost";
 }
 
 template <class Decide, class Text>
@@ -170,8 +157,7 @@ std::string decide(const Case& what, const Decide& decision, const Text& text) {
 
 Result<std::string> run_quorum(const Stanza& stanza) {
     const bool vote = stanza.command == "vote";
-    if (!vote && stanza.command != "committed")
-        return bad_quorum("unknown command " + stanza.command);
+    if (!vote && stanza.command != "committed") return bad("unknown command " + stanza.command);
     PROMTACT_TRY_ASSIGN(const Case what, read_case(stanza));
     if (vote) return decide(what, voted, vote_text);
     return picture(what) + decide(what, committed, index_text);

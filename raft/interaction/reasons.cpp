@@ -39,20 +39,6 @@ bool committed_agree(const KnownState& known, const NodeState& node) {
 
 } // namespace
 
-std::string_view to_string(Reason reason) noexcept {
-    switch (reason) {
-    case Reason::configuration_on_append:
-        return "configuration_on_append";
-    case Reason::removed_leader_steps_down:
-        return "removed_leader_steps_down";
-    case Reason::changes_are_checked:
-        return "changes_are_checked";
-    case Reason::answers_wait_for_the_disk:
-        return "answers_wait_for_the_disk";
-    }
-    return "unknown";
-}
-
 void Explainer::see(const Stanza& stanza, const std::vector<NodePair>& pairs) {
     if (stanza.find("disable-conf-change-validation") != nullptr) unchecked_ = true;
     for (const NodePair& pair : pairs) {
@@ -69,21 +55,25 @@ void Explainer::see(const Stanza& stanza, const std::vector<NodePair>& pairs) {
     }
 }
 
-std::optional<Reason> Explainer::explain(const std::vector<NodePair>& pairs) const {
+std::string_view Explainer::explain(const std::vector<NodePair>& pairs) const {
     const bool agree = std::all_of(pairs.begin(), pairs.end(), [](const NodePair& pair) {
         return committed_agree(*pair.known, pair.node);
     });
-    if (leader_removed_ && agree) return Reason::removed_leader_steps_down;
-    if (answers_late_ && agree) return Reason::answers_wait_for_the_disk;
-    if (unchecked_ && last_configuration_ > 0) return Reason::changes_are_checked;
+    // Our leader steps down once its removal is committed, and etcd's leads on.
+    if (leader_removed_ && agree) return "removed_leader_steps_down";
+    // Ours answers a heartbeat only once its term is durable, and etcd's at once.
+    if (answers_late_ && agree) return "answers_wait_for_the_disk";
+    // Ours cannot turn off the check of changes, so the change was refused.
+    if (unchecked_ && last_configuration_ > 0) return "changes_are_checked";
+    // Ours counts with a configuration from its entry on, and etcd's once it is applied.
     for (const NodePair& pair : pairs) {
         if (contradictions(*pair.known, pair.node).empty()) continue;
         // The commit index of one of the two has not passed the configuration's entry yet.
         const Index passed = std::min(pair.known->commit.value_or(0), pair.node.commit);
         if (!only_progress_differs(*pair.known, pair.node) || passed >= last_configuration_)
-            return std::nullopt;
+            return {};
     }
-    return Reason::configuration_on_append;
+    return "configuration_on_append";
 }
 
 } // namespace promtact::raft::interaction

@@ -5,8 +5,6 @@
 // commands, never for a file; what no rule covers is a difference that nobody has explained.
 #pragma once
 
-#include <cstdint>
-#include <optional>
 #include <set>
 #include <string_view>
 #include <vector>
@@ -17,25 +15,6 @@
 #include "node_state.hpp"
 
 namespace promtact::raft::interaction {
-
-enum class Reason : std::uint8_t {
-    /// Ours counts with a configuration from its entry on, etcd's once it is applied: what is
-    /// committed around such an entry, and what follows from that, comes sooner or later.
-    configuration_on_append,
-    /// Ours hands leadership over and steps down once its removal is committed, and a member that
-    /// is removed does not stand; etcd's leads on.
-    removed_leader_steps_down,
-    /// Ours has no way to turn the check of changes off: the change was refused.
-    changes_are_checked,
-    /// Ours answers a heartbeat only once its term is durable, theirs at once: what the leader
-    /// sends
-    /// to who answers comes later.
-    answers_wait_for_the_disk,
-};
-inline constexpr std::size_t reasons = 4;
-
-/// One word, as above.
-std::string_view to_string(Reason reason) noexcept;
 
 /// One node after a stanza.
 struct NodePair {
@@ -49,8 +28,9 @@ class Explainer {
   public:
     /// Takes a stanza in, whether anything differs after it or not.
     void see(const Stanza& stanza, const std::vector<NodePair>& pairs);
-    /// The reason for the differences after the last stanza; nothing when no rule covers all.
-    [[nodiscard]] std::optional<Reason> explain(const std::vector<NodePair>& pairs) const;
+    /// The reason for the differences after the last stanza, as README.md names it. Empty when no
+    /// rule covers all.
+    [[nodiscard]] std::string_view explain(const std::vector<NodePair>& pairs) const;
 
   private:
     Index last_configuration_ = 0; // the highest index of such an entry, theirs or ours

@@ -60,10 +60,8 @@ Comparison compare_states(std::span<const Stanza> stanzas) {
             ++comparison.equal;
             continue;
         }
-        if (const auto reason = explainer.explain(pairs); reason && done) {
-            difference.reason = to_string(*reason);
-            ++comparison.intended[difference.reason];
-        }
+        if (done) difference.reason = explainer.explain(pairs);
+        if (!difference.reason.empty()) ++comparison.intended[difference.reason];
         comparison.differences.push_back(std::move(difference));
     }
     return comparison;

@@ -7,6 +7,8 @@
 #include <promtact/base/assert.hpp>
 #include <promtact/base/numbers.hpp>
 
+#include "datadriven.hpp"
+
 namespace promtact::raft::interaction {
 namespace {
 
@@ -17,9 +19,7 @@ Result<ConfigurationStep> read_step(std::string_view word) {
     PROMTACT_ASSERT(!word.empty());
     const std::size_t kind = letters.find(word.front());
     if (word.size() < 2 || kind == std::string_view::npos)
-        return Error{
-            Errc::invalid_argument, 0,
-            promtact::detail::quoted(word) + " is not v, l, r or u and a member"};
+        return bad(promtact::detail::quoted(word) + " is not v, l, r or u and a member");
     PROMTACT_TRY_ASSIGN(const NodeId member, parse_u64(word.substr(1)));
     return ConfigurationStep{.kind = static_cast<StepKind>(kind), .member = member};
 }

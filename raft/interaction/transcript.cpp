@@ -2,7 +2,6 @@
 // Copyright the Promtact authors
 #include "transcript.hpp"
 
-#include <algorithm>
 #include <optional>
 #include <string>
 #include <utility>
@@ -74,12 +73,6 @@ std::optional<std::pair<Index, LogLine>> entry_of(std::string_view line) {
     return std::pair{*index, entry};
 }
 
-/// Whether a command can change a node without showing it.
-bool may_change(const Stanza& stanza) {
-    constexpr std::string_view looking[] = {"log-level", "raft-log", "raft-state", "status"};
-    return std::find(std::begin(looking), std::end(looking), stanza.command) == std::end(looking);
-}
-
 } // namespace
 
 void Transcript::read(const Stanza& stanza) {
@@ -88,14 +81,14 @@ void Transcript::read(const Stanza& stanza) {
     const Argument* level = stanza.find("log-level"); // of this stanza alone
     const bool silent = level != nullptr && level->values == std::vector<std::string>{"none"};
     if (stanza.command == "log-level") {
-        silent_ = !stanza.arguments.empty() && stanza.arguments.front().key == "none";
+        silent_ = stanza.word(0) == "none";
     } else if (stanza.command == "raft-state") {
         read_states(stanza.expected);
     } else if (stanza.command == "raft-log") {
         read_log(stanza);
     } else if (!silent_ && !silent) {
         read_batches(stanza);
-    } else if (may_change(stanza)) {
+    } else if (stanza.command != "status") { // any other may change a node without showing it
         for (auto& [id, node] : nodes_)
             node = {};
     }
@@ -103,13 +96,9 @@ void Transcript::read(const Stanza& stanza) {
 }
 
 void Transcript::read_new_nodes(const Stanza& stanza) {
-    auto count = stanza.arguments.empty() ? std::uint64_t{0}
-                                          : parse_u64(stanza.arguments.front().key).value_or(0);
+    std::uint64_t count = parse_u64(stanza.word(0)).value_or(0);
     KnownState fresh{.role = Role::follower, .term = 0, .vote = no_node, .leader = no_node};
-    const Argument* index = stanza.find("index");
-    fresh.commit = index == nullptr || index->values.empty()
-                       ? Index{0}
-                       : parse_u64(index->values.front()).value_or(0);
+    fresh.commit = parse_u64(stanza.value("index").value_or("")).value_or(0);
     fresh.last = fresh.commit;
     for (; count > 0 && nodes_.size() < 64; --count)
         nodes_[nodes_.size() + 1] = fresh;
