@@ -13,7 +13,7 @@ if(TARGET promtact::uring)
   set(ring promtact::uring)
 endif()
 promtact_library(raft_service UNIT raft/service SOURCES disk/backup.cpp disk/copy_on_write.cpp disk/data_directory.cpp
-  disk/disk.cpp disk/empty_directory.cpp disk/host.cpp disk/lineage.cpp disk/location_file.cpp disk/loss_record.cpp
+  disk/disk.cpp disk/host.cpp disk/lineage.cpp disk/location_file.cpp disk/loss_record.cpp
   disk/plain_files.cpp disk/private_tmp.cpp disk/rebuild.cpp disk/salvage.cpp disk/store_files.cpp
   disk/thread_storage.cpp disk/witness_file.cpp machine/application_machine.cpp machine/capacity.cpp
   machine/hosted_machine.cpp machine/key_value_machine.cpp machine/state.cpp machine/worker.cpp net/client_ring.cpp

@@ -2,8 +2,6 @@
 // Copyright the Promtact authors
 //
 // Source: ioctl_iflags(2). New files inherit FS_NOCOW_FL, and a file with data cannot be given it.
-#include "disk/copy_on_write.hpp"
-
 #include <cerrno>
 
 #include <fcntl.h>

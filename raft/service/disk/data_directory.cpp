@@ -7,6 +7,7 @@
 #include <promtact/base/json_reader.hpp>
 #include <promtact/base/os/log.hpp>
 #include <promtact/base/text.hpp>
+#include <promtact/base/text/format.hpp>
 #include <promtact/base/text/json_writer.hpp>
 
 #include "disk/backup_file.hpp"
@@ -76,19 +77,18 @@ Error founding_is_over(const wire::NodeConfig& node) {
             R"( and add one with a new id and "join": true)"};
 }
 
-Result<DataDirectory> DataDirectory::lock(const std::string& path, Host& host) {
-    DataDirectory directory;
-    directory.host_ = &host;
-    directory.path_ = path;
-    PROMTACT_TRY_ASSIGN(directory.lock_, host.lock_directory(path, false));
-    return directory;
+raft::Configuration founders_of(const wire::ClusterFile& cluster) {
+    std::vector<raft::NodeId> ids;
+    for (const wire::NodeConfig& node : cluster.nodes)
+        if (!node.join) ids.push_back(node.id);
+    return raft::make_configuration(ids);
 }
 
-Result<DataDirectory> DataDirectory::create(const std::string& path, Host& host) {
+Result<DataDirectory> DataDirectory::lock(const std::string& path, Host& host, bool create) {
     DataDirectory directory;
     directory.host_ = &host;
     directory.path_ = path;
-    PROMTACT_TRY_ASSIGN(directory.lock_, host.lock_directory(path, true));
+    PROMTACT_TRY_ASSIGN(directory.lock_, host.lock_directory(path, create));
     return directory;
 }
 
@@ -104,12 +104,11 @@ Result<void> DataDirectory::require_empty(bool allow_restore) const {
         if (name == witness_name || name == "REPLIES") continue;
         if ((name == "wal" || name == "snapshots") && is_unused_volume(*host_, path_ + "/" + name))
             continue;
-        const char* problem =
-            allow_restore ? " has no member.json and is not empty" : " is not empty";
-        std::string why = "data directory " + path_ + problem + " (found " + name + ")";
+        std::string why = allow_restore ? "has no member.json and is not empty" : "is not empty";
+        why += " (found " + name + ")";
         if (allow_restore && host_->exists(path_ + "/wal"))
             why += "; put member.json back, or remove this member and add one with a new id";
-        return Error{Errc::refused, 0, std::move(why)};
+        return refusal(why);
     }
     return {};
 }
@@ -135,21 +134,15 @@ Result<void> DataDirectory::adopt(const ServerOptions& options) {
     if (identity_.machine != options.machine.name)
         return other_machine("data directory " + path_, identity_.machine, options.machine.name);
     if (identity_.cluster != options.cluster.id()) {
-        return Error{
-            Errc::refused, 0,
-            "data directory " + path_ + " belongs to cluster " + strings::hex(identity_.cluster) +
-                ", not " + strings::hex(options.cluster.id()) +
-                R"( (to change the name or the founders, set "clusterId" to the former))"};
+        return refusal(
+            "belongs to cluster " + strings::hex(identity_.cluster) + ", not " +
+            strings::hex(options.cluster.id()) +
+            R"( (to change the name or the founders, set "clusterId" to the former))");
     }
-    if (identity_.member != options.id) {
-        return Error{
-            Errc::refused, 0,
-            "data directory " + path_ + " belongs to member " + std::to_string(identity_.member) +
-                ", not " + std::to_string(options.id)};
-    }
+    if (identity_.member != options.id)
+        return refusal(format_text("belongs to member {}, not {}", identity_.member, options.id));
     PROMTACT_TRY(host_->settle_file(path_ + identity_name));
-    if (!identity_.refusal.empty())
-        return Error{Errc::refused, 0, "data directory " + path_ + " " + identity_.refusal};
+    if (!identity_.refusal.empty()) return refusal(identity_.refusal);
     if (!host_->exists(path_ + marker_name)) return {};
     PROMTACT_TRY(host_->remove_file(restore_path()));
     return host_->remove_file(path_ + marker_name);
@@ -174,10 +167,7 @@ Result<void> DataDirectory::initialise(const ServerOptions& options) {
     }
     PROMTACT_TRY(host_->reset_directory(path_ + "/wal"));
     PROMTACT_TRY(host_->reset_directory(path_ + "/snapshots"));
-    std::vector<raft::NodeId> ids;
-    for (const wire::NodeConfig& node : options.cluster.nodes)
-        if (!node.join) ids.push_back(node.id);
-    const raft::Configuration founders = raft::make_configuration(ids);
+    const raft::Configuration founders = founders_of(options.cluster);
     raft_store::StoreOptions store{
         .cluster = options.cluster.id(), .member = options.id, .create = true};
     store.log.segment_bytes = options.cluster.segment_bytes;
@@ -286,10 +276,9 @@ DataDirectory::open_disk(IoMode mode, raft_store::StoreOptions store) const {
     store.member = identity_.member;
     auto disk = Disk::open(path_, std::move(store), mode, *host_);
     if (disk || disk.error().code != Errc::not_found) return disk;
-    return Error{
-        Errc::refused, 0,
-        "data directory " + path_ + " was partly wiped (" + disk.error().context +
-            "); put it back, or remove this member and add one with a new id"};
+    return refusal(
+        "was partly wiped (" + disk.error().context +
+        "); put it back, or remove this member and add one with a new id");
 }
 
 } // namespace promtact::service

@@ -31,12 +31,17 @@ struct Identity {
 /// The error for a founder without data whose cluster file says "founded".
 Error founding_is_over(const wire::NodeConfig& node);
 
+/// The first configuration: every node of the file that does not join.
+raft::Configuration founders_of(const wire::ClusterFile& cluster);
+
 class DataDirectory {
   public:
-    /// Locks an existing directory. Errors: busy; by errno
-    static Result<DataDirectory> lock(const std::string& path, Host& host = system_host());
-    /// Creates the directory first if it is missing.
-    static Result<DataDirectory> create(const std::string& path, Host& host = system_host());
+    /// Locks the directory. With `create`, it creates a missing one first. Errors: busy; by errno
+    static Result<DataDirectory>
+    lock(const std::string& path, Host& host = system_host(), bool create = false);
+    static Result<DataDirectory> create(const std::string& path, Host& host = system_host()) {
+        return lock(path, host, true);
+    }
 
     /// Initialises an empty or restored directory, or checks that it belongs to this member.
     /// Errors: refused; those of the store
@@ -63,6 +68,9 @@ class DataDirectory {
 
   private:
     Result<void> initialise(const ServerOptions& options);
+    [[nodiscard]] Error refusal(const std::string& why) const {
+        return {Errc::refused, 0, "data directory " + path_ + " " + why};
+    }
 
     Host* host_ = &system_host();
     std::string path_{};

@@ -36,9 +36,7 @@
 #include <promtact/uring/uring_storage.hpp>
 #endif
 
-#include "disk/copy_on_write.hpp"
 #include "disk/disk.hpp"
-#include "disk/empty_directory.hpp"
 #include "disk/location_file.hpp"
 #include "disk/plain_files.hpp"
 #include "disk/thread_storage.hpp"

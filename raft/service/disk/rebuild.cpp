@@ -131,14 +131,6 @@ Result<bool> rebuild_store(
     return true;
 }
 
-raft::Configuration founders_known_to(const ServerOptions& options) {
-    if (options.cluster.find(options.id)->join) return {};
-    std::vector<raft::NodeId> ids;
-    for (const wire::NodeConfig& node : options.cluster.nodes)
-        if (!node.join) ids.push_back(node.id);
-    return raft::make_configuration(ids);
-}
-
 Result<OpenedDisk>
 open_store(const DataDirectory& directory, IoMode mode, const raft_store::StoreOptions& store) {
     PROMTACT_TRY_ASSIGN(auto disk, directory.open_disk(mode, store));
@@ -210,7 +202,8 @@ Result<OpenedDisk> open_or_rebuild(const DataDirectory& directory, const ServerO
         {.suspect_every_crash = options.cluster.strict_recovery,
          .mark_interval_ns = sync_mark_interval_ns,
          .survive_snapshot_errors = true},
-        founders_known_to(options),
+        options.cluster.find(options.id)->join ? raft::Configuration{}
+                                               : founders_of(options.cluster),
         options.cluster.nodes.size() < 2 ? Rebuild::returned_snapshot : Rebuild::any_damage);
 }
 

@@ -236,10 +236,4 @@ Result<State> read_state(Result<wal::SnapshotReader> reader, const MachineType* 
     }
 }
 
-Result<State> load_state(Result<wal::SnapshotReader> reader, const MachineType* type) {
-    PROMTACT_TRY_ASSIGN(State state, read_state(std::move(reader), type));
-    PROMTACT_TRY(state.machine->start());
-    return state;
-}
-
 } // namespace promtact::service

@@ -114,7 +114,5 @@ class StateLoader {
 
 /// Feeds a whole snapshot to a StateLoader.
 Result<State> read_state(Result<wal::SnapshotReader> reader, const MachineType* type);
-/// The same, with its machine started.
-Result<State> load_state(Result<wal::SnapshotReader> reader, const MachineType* type = nullptr);
 
 } // namespace promtact::service

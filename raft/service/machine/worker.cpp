@@ -5,6 +5,7 @@
 #include <condition_variable>
 #include <deque>
 #include <mutex>
+#include <stop_token>
 #include <thread>
 #include <utility>
 
@@ -16,14 +17,6 @@ namespace {
 class WorkerThread final : public Worker {
   public:
     explicit WorkerThread(int wake_fd) : wake_fd_(wake_fd) {}
-    ~WorkerThread() override {
-        {
-            const std::scoped_lock lock(mutex_);
-            stopping_ = true;
-        }
-        changed_.notify_one();
-        if (thread_.joinable()) thread_.join();
-    }
 
     void post(std::function<void()> job) override {
         {
@@ -31,31 +24,31 @@ class WorkerThread final : public Worker {
             jobs_.push_back(std::move(job));
         }
         changed_.notify_one();
-        if (!thread_.joinable()) thread_ = std::thread([this] { work(); });
+        if (!thread_.joinable())
+            thread_ = std::jthread([this](const std::stop_token& stop) { work(stop); });
     }
 
   private:
-    void work() {
-        while (const std::function<void()> job = next()) {
+    void work(const std::stop_token& stop) {
+        while (const std::function<void()> job = next(stop)) {
             job();
             ::eventfd_write(wake_fd_, 1);
         }
     }
-    std::function<void()> next() {
+    std::function<void()> next(const std::stop_token& stop) {
         std::unique_lock lock(mutex_);
-        changed_.wait(lock, [this] { return stopping_ || !jobs_.empty(); });
-        if (stopping_) return nullptr;
+        changed_.wait(lock, stop, [this] { return !jobs_.empty(); });
+        if (stop.stop_requested()) return nullptr;
         std::function<void()> job = std::move(jobs_.front());
         jobs_.pop_front();
         return job;
     }
 
     int wake_fd_;
-    std::mutex mutex_; // guards jobs_ and stopping_
-    std::condition_variable changed_;
+    std::mutex mutex_; // guards jobs_
+    std::condition_variable_any changed_;
     std::deque<std::function<void()>> jobs_{};
-    bool stopping_ = false;
-    std::thread thread_{};
+    std::jthread thread_{}; // last, so that it ends before the rest is destroyed
 };
 
 } // namespace

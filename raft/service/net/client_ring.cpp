@@ -4,8 +4,6 @@
 // The fast path for many clients with small requests: no system call to receive, and one to answer
 // them all. A multishot receive has no flow control, so a connection returns to Asio as soon as it
 // sends much, reads too slowly or ends.
-#include <fcntl.h>
-
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/os/log.hpp>
 
@@ -23,17 +21,7 @@ void Server::open_client_ring() {
             LogLevel::info, "serving clients with epoll", {{"reason", describe(opened.error())}});
     }
     ring_ = std::move(*opened);
-    ring_event_.descriptor.assign(::fcntl(ring_->event_fd(), F_DUPFD_CLOEXEC, 0));
-    watch_client_ring();
-}
-
-void Server::watch_client_ring() {
-    ring_event_.descriptor.async_read_some(
-        asio::buffer(&ring_event_.count, sizeof ring_event_.count),
-        [this](std::error_code error, std::size_t) {
-            PROMTACT_ASSERT(!error);
-            watch_client_ring();
-        });
+    watch(ring_->event_fd(), [] {}); // it only has to wake the loop
 }
 
 /// Takes the socket from Asio, whose epoll would otherwise report every request too.

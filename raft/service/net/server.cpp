@@ -97,11 +97,8 @@ Result<void> Server::open() {
     PROMTACT_TRY(listen(Port::client, self->client));
     if (!self->http.empty()) PROMTACT_TRY(listen(Port::http, self->http));
     PROMTACT_TRY_ASSIGN(node_, Node::open(options_, *this));
-    for (const int fd : {node_->wal_event_fd(), node_->snapshot_event_fd()}) {
-        events_.push_back(
-            {{io_.get_executor(), ::fcntl(fd, F_DUPFD_CLOEXEC, 0)}, fd == node_->wal_event_fd()});
-        watch(events_.back());
-    }
+    watch(node_->wal_event_fd(), [this] { node_->on_wal_event(); });
+    watch(node_->snapshot_event_fd(), [this] { node_->on_snapshot_event(); });
     open_client_ring();
     return {};
 }
@@ -230,12 +227,18 @@ void Server::admit(Socket socket, Port port) {
     if (!c->closed) start(c);
 }
 
+void Server::watch(int event_fd, std::function<void()> on_signal) {
+    events_.push_back(
+        {{io_.get_executor(), ::fcntl(event_fd, F_DUPFD_CLOEXEC, 0)}, std::move(on_signal)});
+    watch(events_.back());
+}
+
 void Server::watch(Event& event) {
     event.descriptor.async_read_some(
         asio::buffer(&event.count, sizeof event.count),
         [this, &event](std::error_code error, std::size_t) {
             PROMTACT_ASSERT(!error);
-            event.wal ? node_->on_wal_event() : node_->on_snapshot_event();
+            event.on_signal();
             watch(event);
         });
 }

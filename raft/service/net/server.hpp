@@ -7,6 +7,7 @@
 #include <cerrno>
 #include <chrono>
 #include <deque>
+#include <functional>
 #include <future>
 #include <list>
 #include <map>
@@ -129,7 +130,7 @@ class Server final : public Network {
     };
     struct Event {
         asio::posix::basic_stream_descriptor<Executor> descriptor;
-        bool wal = false;
+        std::function<void()> on_signal{};
         std::uint64_t count = 0;
     };
     /// Either side dials, because only one of them may know the other's address yet.
@@ -158,6 +159,7 @@ class Server final : public Network {
     void reload_certificates();
     void reload_admins();
     void recheck_sessions(const wire::TlsContext& before);
+    void watch(int event_fd, std::function<void()> on_signal);
     void watch(Event& event);
     void tick();
     void drop_stalled();
@@ -182,7 +184,6 @@ class Server final : public Network {
 
     // client_ring.cpp
     void open_client_ring();
-    void watch_client_ring();
     bool enter_ring(Connection& c);
     void leave_ring(Connection& c);
     bool receive_from_ring();
@@ -227,7 +228,6 @@ class Server final : public Network {
     std::unique_ptr<uring::SocketRing> ring_{};
     std::set<ConnectionId> ring_receives_{}; // in flight
     std::vector<uring::SocketRing::Send> ring_sends_{};
-    Event ring_event_{asio::posix::basic_stream_descriptor<Executor>(io_)};
 #endif
     wire::Bytes scratch_ = wire::Bytes(64 << 10);
     ConnectionId last_id_ = 0;

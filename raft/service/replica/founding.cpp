@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <chrono>
-#include <vector>
 
 #include <promtact/base/os/log.hpp>
 #include <promtact/base/text.hpp>
@@ -66,11 +65,7 @@ void Founding::go_on() {
 }
 
 std::string Founding::unanswered_ids() const {
-    std::vector<std::string> ids;
-    ids.reserve(unanswered_.size());
-    for (const auto& [id, address] : unanswered_)
-        ids.push_back(std::to_string(id));
-    return strings::joined(ids, ", ");
+    return strings::joined(unanswered_, ", ", [](const auto& node) { return node.first; });
 }
 
 } // namespace promtact::service

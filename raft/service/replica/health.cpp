@@ -27,11 +27,7 @@ constexpr const char* quorum_loss_advice =
     "`backup restore` the latest";
 
 std::string name_members(const std::vector<raft::NodeId>& ids) {
-    std::vector<std::string> names;
-    names.reserve(ids.size());
-    for (const raft::NodeId id : ids)
-        names.push_back("member " + std::to_string(id));
-    return strings::joined(names);
+    return strings::joined(ids, ", ", [](auto id) { return "member " + std::to_string(id); });
 }
 
 /// A restore can lose writes, so it is advised only when nothing else explains the wait.

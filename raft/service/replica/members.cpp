@@ -7,6 +7,7 @@
 #include <utility>
 
 #include <promtact/base/text.hpp>
+#include <promtact/base/text/format.hpp>
 #include <promtact/wire/peer.hpp>
 
 #include "replica/instances.hpp"
@@ -109,15 +110,10 @@ void Replica::write_hello(wire::Bytes& out) const {
         hello.instances.push_back({member, number});
     wire::encode(hello, out);
     wire::Report report = own_report(); // so the leader knows our quota before it could promote us
-    report.text = describe_process();
+    report.text = "data in " + directory_.path() + ", listening on " +
+                  (self.bind.empty() ? self.peer : self.bind);
     if (!admission_.why_refused().empty()) report.refused = process_;
     wire::encode(report, out);
-}
-
-std::string Replica::describe_process() const {
-    const wire::NodeConfig& self = *cluster_.find(options_.id);
-    return "data in " + directory_.path() + ", listening on " +
-           (self.bind.empty() ? self.peer : self.bind);
 }
 
 void Replica::on_peer_opened(ConnectionId connection, PeerOrigin origin) {
@@ -283,8 +279,7 @@ Result<void> Replica::check_addition(const wire::Request& request) const {
     return {};
 }
 
-/// Rejects the request if it returns false.
-bool Replica::may_promote(const Caller& caller, const wire::Request& request) {
+std::optional<Replica::Refusal> Replica::refusal_to_promote(const wire::Request& request) const {
     const raft::NodeId id = request.member;
     const std::uint64_t quota = quota_.of(id);
     const std::uint64_t used = state_.machine->used_bytes();
@@ -294,29 +289,26 @@ bool Replica::may_promote(const Caller& caller, const wire::Request& request) {
     const wire::Standing standing =
         heard == forks_.peers().end() ? wire::Standing{} : heard->second.standing;
     if (standing.diverged || forks_.forked(id)) {
-        reject(
-            caller, Status::refused,
+        return Refusal{
+            Status::refused,
             member_name(id) + " has diverged, so it would raise the quorum without adding a vote; "
-                              "`ctl status` says how to repair it");
-    } else if (quota != 0 && used > quota) {
-        reject(
-            caller, Status::refused,
-            member_name(id) + " has a quota of " + std::to_string(quota) + " bytes, but " +
-                std::to_string(used) +
-                R"( are used; delete keys, or restart it with more memory, )"
-                R"(disk or "quotaBytes")");
-    } else if (quota != 0 && promised_bytes() > quota) {
-        reject(
-            caller, Status::unavailable,
-            "writes in flight may use up the quota of " + member_name(id));
-    } else if (
-        !request.force && (!network_.connected(id) || learner == nullptr || learner->match == 0 ||
-                           (execution_ && !standing.ready))) { // its replies are not compared yet
-        reject(caller, Status::unavailable, "the learner is down or has not caught up");
-    } else {
-        return true;
+                              "`ctl status` says how to repair it"};
     }
-    return false;
+    if (quota != 0 && used > quota) {
+        return Refusal{
+            Status::refused, format_text(
+                                 "member {} has a quota of {} bytes, but {} are used; delete keys, "
+                                 R"(or restart it with more memory, disk or "quotaBytes")",
+                                 id, quota, used)};
+    }
+    if (quota != 0 && promised_bytes() > quota) {
+        return Refusal{
+            Status::unavailable, "writes in flight may use up the quota of " + member_name(id)};
+    }
+    const bool lags = !network_.connected(id) || learner == nullptr || learner->match == 0 ||
+                      (execution_ && !standing.ready); // its replies are not compared yet
+    if (request.force || !lags) return std::nullopt;
+    return Refusal{Status::unavailable, "the learner is down or has not caught up"};
 }
 
 void Replica::change_members(const Caller& caller, const wire::Request& request) {
@@ -344,7 +336,7 @@ void Replica::change_members(const Caller& caller, const wire::Request& request)
         return reject(caller, Status::refused, "there is no " + member_name(id));
     } else if (request.op == wire::Op::member_promote) {
         if (members.is_voter(id)) return respond(caller, {});
-        if (!may_promote(caller, request)) return;
+        if (const auto no = refusal_to_promote(request)) return reject(caller, no->status, no->why);
         change.steps = {{raft::StepKind::add_voter, id}};
     } else {
         change.steps = {{raft::StepKind::remove, id}};

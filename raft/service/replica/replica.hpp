@@ -86,6 +86,10 @@ class Replica final : public Node {
         Caller caller{};
         raft::NodeId to = 0;
     };
+    struct Refusal {
+        Status status{};
+        std::string why{};
+    };
     struct Withheld {
         Caller caller{};
         wire::Response response{};
@@ -171,7 +175,8 @@ class Replica final : public Node {
     void dispatch(const Caller& caller, wire::Request& request);
     /// Rejects the request if it returns false.
     bool machine_serves(const Caller& caller);
-    bool admit(const Caller& caller);
+    /// Why this member takes no read or write now, if so.
+    [[nodiscard]] std::optional<Refusal> refusal_to_queue() const;
     void write(const Caller& caller, const wire::Request& request);
     bool fits_quota(const Caller& caller, const kv::Command& command);
     /// The most that the state can take once every accepted write is applied.
@@ -201,7 +206,6 @@ class Replica final : public Node {
 
     // members.cpp
     void decide_admissions();
-    [[nodiscard]] std::string describe_process() const;
     Error stop_as_wiped(const std::string& witness);
     /// Returns the sender's settings without the type.
     Result<std::string> check_machine(const wire::Hello& hello) const;
@@ -212,7 +216,7 @@ class Replica final : public Node {
     Result<void> note_addresses(const std::vector<raft::Entries>& runs);
     Result<void> check_addition(const wire::Request& request) const;
     void change_members(const Caller& caller, const wire::Request& request);
-    bool may_promote(const Caller& caller, const wire::Request& request);
+    [[nodiscard]] std::optional<Refusal> refusal_to_promote(const wire::Request& request) const;
     [[nodiscard]] raft::NodeId best_successor() const;
     void transfer(const Caller& caller, raft::NodeId to);
 

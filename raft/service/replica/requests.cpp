@@ -106,26 +106,15 @@ bool Replica::machine_serves(const Caller& caller) {
     return false;
 }
 
-bool Replica::admit(const Caller& caller) {
-    if (const std::string_view why = why_state_is_suspect(); !why.empty()) {
-        reject(caller, Status::no_leader, why); // sends the client to another member
-        return false;
-    }
-    if (const std::string_view why = admission_.why_refused(); !why.empty()) {
-        reject(caller, Status::no_leader, why);
-        return false;
-    }
-    if (overtaken()) {
-        reject(caller, Status::no_leader, overtaken_advice);
-        return false;
-    }
-    if (shutdown_deadline_) {
-        reject(caller, Status::unavailable, "this member is stopping");
-        return false;
-    }
-    if (in_flight_ <= cluster_.queue_capacity) return true;
-    reject(caller, Status::overloaded, "the request queue is full");
-    return false;
+std::optional<Replica::Refusal> Replica::refusal_to_queue() const {
+    std::string_view why = why_state_is_suspect();
+    if (why.empty()) why = admission_.why_refused();
+    if (why.empty() && overtaken()) why = overtaken_advice;
+    // This status sends the client to another member.
+    if (!why.empty()) return Refusal{Status::no_leader, std::string(why)};
+    if (shutdown_deadline_) return Refusal{Status::unavailable, "this member is stopping"};
+    if (in_flight_ <= cluster_.queue_capacity) return std::nullopt;
+    return Refusal{Status::overloaded, "the request queue is full"};
 }
 
 /// Administration bypasses the queue, so that an overloaded cluster can still be managed. Only one
@@ -149,7 +138,7 @@ void Replica::dispatch(const Caller& caller, wire::Request& request) {
         return change_members(caller, request);
     if (op == Op::backup && (request.offset > 0 || snapshots_.streams_to(caller.connection)))
         return snapshots_.continue_backup(caller.connection, request.offset, answer_to(caller));
-    if (!admit(caller)) return;
+    if (const auto no = refusal_to_queue()) return reject(caller, no->status, no->why);
     if (operation_of(op)) return write(caller, request);
     if (op != Op::barrier && execution_ && execution_->passive()) return refuse_to_execute(caller);
     if (op == Op::get && request.key.empty())

@@ -35,10 +35,6 @@ void Caller::attempt() {
     if (!next) return complete(retrier_.take_reply());
     deadline_ = next->respond_by;
     if (connection_ != 0) return transmit(retrier_.request());
-    connect();
-}
-
-void Caller::connect() {
     const Endpoint to = world_.resolve(retrier_.address());
     if (to.machine == NodeId(0) || to.port != client_port)
         return world_.violate("a redirect names a client address", retrier_.address());
@@ -83,12 +79,9 @@ void Caller::on_response(wire::Response response) {
     }
     if (sent_.number != 0) check(response);
     const bool losable = id_ != 0 && sent_.number != 0 && world_.reply_lost_every != 0;
-    if (losable && draws_.one_in(world_.reply_lost_every)) return lose_reply();
-    end_attempt(std::move(response));
-}
-
-/// The retry comes late, so that other writes, a snapshot or an election can fall in between.
-void Caller::lose_reply() {
+    if (!losable || !draws_.one_in(world_.reply_lost_every))
+        return end_attempt(std::move(response));
+    // The retry comes late, so that other writes, a snapshot or an election can fall in between.
     end_attempt(Error::from_errno(ECONNRESET, "read a response"));
     not_before_ =
         std::max(not_before_, now() + world_.steps(draws_.between(0, 3 * election_steps)));

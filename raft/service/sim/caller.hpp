@@ -50,10 +50,8 @@ class Caller {
     void take(const Sockets::Event& event);
     void attempt();
     void ask_for_piece();
-    void connect();
     void transmit(const wire::Request& request);
     void on_response(wire::Response response);
-    void lose_reply();
     void check(const wire::Response& response);
     void end_attempt(Result<wire::Response> response);
     void download(client::Reply chunk);

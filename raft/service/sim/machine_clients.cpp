@@ -6,8 +6,6 @@
 
 #include <promtact/base/text/format.hpp>
 
-#include "sim/users.hpp"
-
 namespace promtact::service_sim {
 
 MachineClients::MachineClients(
@@ -37,7 +35,7 @@ void MachineClients::request(std::uint64_t number, const std::function<bool(Node
     const std::string query = test_.query(random);
     oracle_.compare_answers(query);
     const auto on_answer = [this, least = seen_](const client::Reply& reply) {
-        count(reply);
+        counts_.end(reply, reply.ok());
         if (!reply.ok()) return;
         const std::uint64_t number_and_drift = split_number(reply.value).number;
         const std::uint64_t applied = number_and_drift % drift_unit;
@@ -59,7 +57,7 @@ void MachineClients::request(std::uint64_t number, const std::function<bool(Node
 
 void MachineClients::on_command(
     std::uint64_t number, std::uint64_t began, const client::Reply& reply) {
-    count(reply);
+    counts_.end(reply, reply.ok());
     if (reply.outcome == client::Outcome::failure) failed_.push_back(number);
     if (!reply.ok()) return;
     const auto place = oracle_.place_of(number);
@@ -80,18 +78,6 @@ void MachineClients::check_failed_commands() const {
             "a write that failed has no effect",
             format_text("command {} was reported as failed, and was applied", number));
     }
-}
-
-void MachineClients::count(const client::Reply& reply) {
-    if (reply.ok()) {
-        ++counts_.answered;
-    } else {
-        ++failures_[failure_word(reply)];
-    }
-}
-
-sim::RequestsReport MachineClients::requests() const {
-    return with_failures(counts_, failures_);
 }
 
 } // namespace promtact::service_sim

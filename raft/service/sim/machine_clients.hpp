@@ -7,13 +7,13 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
-#include <map>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "sim/machine.hpp"
 #include "sim/oracles/machine_oracle.hpp"
+#include "sim/users.hpp"
 
 namespace promtact::service_sim {
 
@@ -29,10 +29,9 @@ class MachineClients {
     /// At the end of the run.
     void check_failed_commands() const;
 
-    [[nodiscard]] sim::RequestsReport requests() const;
+    [[nodiscard]] sim::RequestsReport requests() const { return counts_.report(); }
 
   private:
-    void count(const client::Reply& reply);
     void on_command(std::uint64_t number, std::uint64_t began, const client::Reply& reply);
 
     World& world_;
@@ -41,8 +40,7 @@ class MachineClients {
     std::vector<std::pair<NodeId, Caller*>> callers_{};
     std::vector<std::uint64_t> failed_{}; // commands
     std::size_t seen_ = 0;                // a client has seen the effect of so many commands
-    sim::RequestsReport counts_{};
-    std::map<std::string, std::uint64_t> failures_{};
+    RequestTally counts_{};
 };
 
 } // namespace promtact::service_sim

@@ -71,29 +71,11 @@ World world_of(const Scenario& scenario) {
     return world;
 }
 
-std::deque<Machine> machines_of(const World& world) {
-    std::deque<Machine> machines;
-    for (std::uint32_t id = 1; id <= world.machines; ++id)
-        machines.emplace_back(world, NodeId(id));
-    return machines;
-}
-
 /// What a protocol for an application's state machine is made of.
 struct Subject {
     service::MachineType type{};
     ErasedTest test{};
 };
-
-/// The world of an application has no keys, and its clients are not those of Users.
-World world_of(const Scenario& scenario, std::optional<MachineOracle>& oracle) {
-    World world = world_of(scenario);
-    if (!oracle) return world;
-    world.machine_type = oracle->watched_type();
-    world.type_of = [&oracle](Program program) { return oracle->watched_type(program); };
-    world.keys = world.clients = 0;
-    world.reply_lost_every = sim::setting_of(scenario, "replyLostEvery", 32);
-    return world;
-}
 
 class Site;
 using SiteEngine = engine::Engine<Site>;
@@ -167,8 +149,17 @@ class Site {
   private:
     std::deque<Machine> populate(const Subject* subject) {
         if (subject != nullptr) oracle_.emplace(world_, subject->type, subject->test);
-        world_ = world_of(scenario_, oracle_);
-        return machines_of(world_);
+        world_ = world_of(scenario_);
+        if (oracle_) { // an application has no keys, and its clients are not those of Users
+            world_.machine_type = oracle_->watched_type();
+            world_.type_of = [this](Program program) { return oracle_->watched_type(program); };
+            world_.keys = world_.clients = 0;
+            world_.reply_lost_every = sim::setting_of(scenario_, "replyLostEvery", 32);
+        }
+        std::deque<Machine> machines;
+        for (std::uint32_t id = 1; id <= world_.machines; ++id)
+            machines.emplace_back(world_, NodeId(id));
+        return machines;
     }
     Machine& at(NodeId id) { return *by_id_[id.value() - 1]; }
     [[nodiscard]] bool recovered() const {

@@ -39,19 +39,19 @@ client::Options user_options(const World& world, NodeId machine, std::uint64_t n
     return options;
 }
 
-std::string failure_word(const client::Reply& reply) {
+void RequestTally::end(const client::Reply& reply, bool succeeded) {
     const bool unknown = reply.outcome == client::Outcome::unknown;
-    return unknown ? "unknown" : std::string(wire::to_string(reply.status));
+    if (succeeded) ++answered;
+    if (!succeeded) ++failures[unknown ? "unknown" : wire::to_string(reply.status)];
 }
 
-sim::RequestsReport
-with_failures(sim::RequestsReport report, const std::map<std::string, std::uint64_t>& failures) {
-    report.open = report.asked - report.answered;
+sim::RequestsReport RequestTally::report() const {
+    sim::RequestsReport all{.asked = asked, .answered = answered, .open = asked - answered};
     for (const auto& [word, count] : failures) {
-        report.failed.push_back({word, count});
-        report.open -= count;
+        all.failed.push_back({std::string(word), count});
+        all.open -= count;
     }
-    return report;
+    return all;
 }
 
 Users::Users(const World& world, std::deque<Machine>& machines) : world_(world) {
@@ -126,11 +126,7 @@ void Users::call(Caller& caller, std::uint64_t id, const wire::Request& request)
 void Users::on_reply(std::uint64_t id, const wire::Request& request, const client::Reply& reply) {
     const bool mismatch = reply.answered && reply.status == wire::Status::mismatch;
     const bool reads = request.op == wire::Op::get;
-    if (reply.ok() || mismatch) {
-        ++counts_.answered;
-    } else {
-        ++failures_[failure_word(reply)];
-    }
+    counts_.end(reply, reply.ok() || mismatch);
     // A delete also reads the value that it removes. If there was none, it changed nothing.
     if (const std::uint64_t read = open_.at(id).read) {
         if (reply.ok()) note_seen(reply.value);
@@ -230,14 +226,8 @@ std::string Users::on_backup(
     }
     world_.reach(goal::backup);
     check_damaged_copy(reply.value);
-    if (!backup_ || backup_->file != reply.value) {
-        const Result<std::string> digest = restore_elsewhere(world_, reply.value);
-        if (!digest || *digest != parsed->info.digest) {
-            world_.violate(
-                "a backup can be restored",
-                digest ? "the restored state differs" : digest.error().context);
-        }
-    }
+    if (!backup_ || backup_->file != reply.value)
+        check_restore(world_, "a backup can be restored", reply.value, parsed->info.digest);
     if (compare) world_.note_state(parsed->info.index, parsed->info.digest, 0);
     backup_ = Backup{.file = reply.value};
     for (const auto& item : parsed->state.machine->table().items())
@@ -296,10 +286,6 @@ void Users::check_history() {
     world_.violate(
         by_backup ? "a backup holds every earlier write" : "what clients saw is linearizable",
         report.text);
-}
-
-sim::RequestsReport Users::requests() const {
-    return with_failures(counts_, failures_);
 }
 
 } // namespace promtact::service_sim

@@ -11,6 +11,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include <promtact/base/history.hpp>
@@ -30,11 +31,15 @@ client::Options local_options(const World& world, NodeId machine);
 /// Options of the users' client number `n`, which differ in patience and in whom they ask.
 client::Options user_options(const World& world, NodeId machine, std::uint64_t n);
 
-/// How a report names the outcome of a call that did not succeed.
-std::string failure_word(const client::Reply& reply);
-/// Adds the failures by word, and the number of requests that are still in flight.
-sim::RequestsReport
-with_failures(sim::RequestsReport report, const std::map<std::string, std::uint64_t>& failures);
+/// Counts requests by their outcome.
+struct RequestTally {
+    std::uint64_t asked = 0;
+    std::uint64_t answered = 0;
+    std::map<std::string_view, std::uint64_t> failures{}; // by the word for the outcome
+
+    void end(const client::Reply& reply, bool succeeded);
+    [[nodiscard]] sim::RequestsReport report() const;
+};
 
 /// A restore or rebuild discards acknowledged writes on purpose, so each begins a new history.
 class Users {
@@ -67,7 +72,7 @@ class Users {
     [[nodiscard]] const std::optional<Backup>& last_backup() const { return backup_; }
     /// The step in which the latest acknowledged write began.
     [[nodiscard]] std::uint64_t last_write() const { return last_write_; }
-    [[nodiscard]] sim::RequestsReport requests() const;
+    [[nodiscard]] sim::RequestsReport requests() const { return counts_.report(); }
 
   private:
     struct Call {
@@ -105,8 +110,7 @@ class Users {
     Values latest_{};                 // what a compare-and-set expects
     std::optional<Backup> backup_{};
     std::uint64_t last_write_ = 0;
-    sim::RequestsReport counts_{};
-    std::map<std::string, std::uint64_t> failures_{};
+    RequestTally counts_{};
 };
 
 } // namespace promtact::service_sim

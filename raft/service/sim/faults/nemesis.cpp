@@ -67,13 +67,8 @@ class Incidents {
         for (std::uint32_t id = 1; id <= scenario_.nodes; ++id)
             if (NodeId(id) != machine && NodeId(id) != kept) others.emplace_back(id);
         if (others.empty()) return;
-        scenario_.faults.push_back(
-            {FaultKind::split,
-             Step(at),
-             Step(end),
-             {machine},
-             others,
-             default_params(FaultKind::split)});
+        fault(FaultKind::split, machine, at, end, default_params(FaultKind::split));
+        scenario_.faults.back().b = others;
     }
 
     void add_accident_kinds(std::vector<std::string_view>& kinds) {

@@ -178,11 +178,10 @@ void Rewind::follow_advice() {
         SimHost& host = machine.host();
         host.files().erase(backup_path);
         const auto info = service::recover_and_back_up(data_directory, backup_path, host);
-        const Result<std::string> digest =
-            info ? restore_elsewhere(world_, *host.read_file(backup_path)) : info.error();
-        if (!digest || *digest != info->digest) {
-            world_.violate(
-                advice_property, digest ? "the restored state differs" : digest.error().context);
+        if (info) {
+            check_restore(world_, advice_property, *host.read_file(backup_path), info->digest);
+        } else {
+            world_.violate(advice_property, info.error().context);
         }
     }
 }

@@ -135,18 +135,22 @@ Result<std::string> restore_and_load(const World& world, const std::string& back
     host.drive().disk().crash();
     PROMTACT_TRY_ASSIGN(const auto opened, service::open_or_rebuild(directory, options));
     PROMTACT_TRY_ASSIGN(
-        const service::State state, service::load_state(opened.disk->store().snapshots().read()));
+        const auto state, service::read_state(opened.disk->store().snapshots().read(), nullptr));
+    PROMTACT_TRY(state.machine->start());
     return to_hex(state.machine->digest());
 }
 
 } // namespace
 
-Result<std::string> restore_elsewhere(const World& world, const std::string& backup) {
+void check_restore(
+    const World& world, std::string_view property, const std::string& backup,
+    const std::string& digest) {
     auto& observer = engine::detail::thread_disks.observer; // traces show only the run's own disks
     auto* const tracing = std::exchange(observer, nullptr);
-    Result<std::string> digest = restore_and_load(world, backup);
+    const Result<std::string> restored = restore_and_load(world, backup);
     observer = tracing;
-    return digest;
+    if (!restored) return world.violate(property, restored.error().context);
+    if (*restored != digest) world.violate(property, "the restored state differs");
 }
 
 } // namespace promtact::service_sim

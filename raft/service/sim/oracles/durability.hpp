@@ -43,7 +43,10 @@ void check_acknowledgement(
     const World& world, std::deque<Machine>& machines, NodeId server, raft::Index index,
     const wire::Request& write);
 
-/// Founds a cluster from the backup on a machine outside the run. Returns the digest of its state.
-Result<std::string> restore_elsewhere(const World& world, const std::string& backup);
+/// Founds a cluster from the backup on a machine outside the run. Violates the property unless its
+/// state has this digest.
+void check_restore(
+    const World& world, std::string_view property, const std::string& backup,
+    const std::string& digest);
 
 } // namespace promtact::service_sim

@@ -46,10 +46,7 @@ class Prober {
     void fail(std::string_view what, std::string_view answer) const {
         world_.violate(
             "a request without effect gets the documented answer",
-            (format_text("member {} answers ", node_.id))
-                .append(what)
-                .append(" with ")
-                .append(answer));
+            format_text("member {} answers {} with {}", node_.id, what, answer));
     }
 
     const World& world_;
