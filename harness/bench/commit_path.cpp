@@ -36,26 +36,22 @@ class SyscallPath final : public CommitPath {
     Result<void> commit(std::uint64_t offset) override {
         iovec part{.iov_base = buffer_.all().data(), .iov_len = buffer_.all().size()};
         const int flags = method_ == Method::pwrite_dsync ? RWF_DSYNC : 0;
-        ++system_calls_;
         const ssize_t put = ::pwritev2(file_.get(), &part, 1, static_cast<off_t>(offset), flags);
         if (put < 0) return Error::from_errno(errno, "pwritev2");
         if (static_cast<std::size_t>(put) != part.iov_len)
             return Error{Errc::short_write, 0, "pwritev2"};
         if (method_ == Method::pwrite_dsync) return {};
-        ++system_calls_;
         const bool all = method_ == Method::pwrite_fsync;
         if ((all ? ::fsync(file_.get()) : ::fdatasync(file_.get())) != 0)
             return Error::from_errno(errno, all ? "fsync" : "fdatasync");
         return {};
     }
     Result<void> close() override { return file_.close(); }
-    [[nodiscard]] std::uint64_t system_calls() const noexcept override { return system_calls_; }
 
   private:
     Method method_;
     UniqueFd file_;
     AlignedBuffer buffer_;
-    std::uint64_t system_calls_ = 0;
 };
 
 // The commit path of the WAL.
@@ -78,9 +74,6 @@ class WriterPath final : public CommitPath {
         return writer_.durable_write_group(group_);
     }
     Result<void> close() override { return writer_.close(); }
-    [[nodiscard]] std::uint64_t system_calls() const noexcept override {
-        return writer_.stats().system_calls;
-    }
 
   private:
     std::vector<std::byte> data_;
@@ -99,9 +92,6 @@ class WriterSteps final : public TwoStepPath {
     }
     Result<void> sync() override { return writer_.flush(); }
     Result<void> close() override { return writer_.close(); }
-    [[nodiscard]] std::uint64_t system_calls() const noexcept override {
-        return writer_.stats().system_calls;
-    }
 
   private:
     std::vector<std::byte> data_;
@@ -129,9 +119,6 @@ class FsyncSteps final : public TwoStepPath {
         PROMTACT_TRY(ring_.drain(std::chrono::seconds(10)));
         return file_.close();
     }
-    [[nodiscard]] std::uint64_t system_calls() const noexcept override {
-        return ring_.system_calls();
-    }
 
   private:
     Result<void> one(const uring::Operation& operation) {
@@ -148,27 +135,9 @@ class FsyncSteps final : public TwoStepPath {
     Ring ring_;
 };
 
-// Both steps as one operation.
-class StepsPath final : public CommitPath {
-  public:
-    explicit StepsPath(std::unique_ptr<TwoStepPath> steps) : steps_(std::move(steps)) {}
-    Result<void> commit(std::uint64_t offset) override {
-        PROMTACT_TRY(steps_->write(offset));
-        return steps_->sync();
-    }
-    Result<void> close() override { return steps_->close(); }
-    [[nodiscard]] std::uint64_t system_calls() const noexcept override {
-        return steps_->system_calls();
-    }
-
-  private:
-    std::unique_ptr<TwoStepPath> steps_;
-};
-
-Result<std::unique_ptr<TwoStepPath>>
-open_fsync_steps(const TwoStepPath::Options& options, UniqueFd file) {
-    PROMTACT_TRY_ASSIGN(AlignedBuffer buffer, AlignedBuffer::allocate(1, options.bytes));
-    PROMTACT_TRY_ASSIGN(Ring ring, Ring::open({.entries = 8, .only = options.ring}));
+Result<std::unique_ptr<TwoStepPath>> open_fsync_steps(const Job& job, UniqueFd file) {
+    PROMTACT_TRY_ASSIGN(AlignedBuffer buffer, AlignedBuffer::allocate(1, operation_bytes(job)));
+    PROMTACT_TRY_ASSIGN(Ring ring, Ring::open({.entries = 8, .only = job.ring}));
     const std::array buffers{buffer.all()};
     PROMTACT_TRY(ring.register_buffers(buffers));
     const std::array files{file.get()};
@@ -213,12 +182,8 @@ std::optional<uring::WriteMode> write_mode(Method method) noexcept {
 
 Result<std::unique_ptr<CommitPath>> CommitPath::open(const Job& job, UniqueFd file) {
     if (job.method == Method::separate_fsync) {
-        PROMTACT_TRY_ASSIGN(
-            std::unique_ptr<TwoStepPath> steps,
-            TwoStepPath::open(
-                {.sync = SyncKind::fsync, .bytes = operation_bytes(job), .ring = job.ring},
-                std::move(file)));
-        return std::unique_ptr<CommitPath>(std::make_unique<StepsPath>(std::move(steps)));
+        PROMTACT_TRY_ASSIGN(auto steps, open_fsync_steps(job, std::move(file)));
+        return std::unique_ptr<CommitPath>(std::move(steps));
     }
     if (write_mode(job.method)) return open_writer(job, std::move(file));
     PROMTACT_TRY_ASSIGN(AlignedBuffer buffer, AlignedBuffer::allocate(1, operation_bytes(job)));
@@ -227,16 +192,17 @@ Result<std::unique_ptr<CommitPath>> CommitPath::open(const Job& job, UniqueFd fi
         std::make_unique<SyscallPath>(job.method, std::move(file), std::move(buffer)));
 }
 
-Result<std::unique_ptr<TwoStepPath>> TwoStepPath::open(const Options& options, UniqueFd file) {
-    if (options.sync == SyncKind::fsync) return open_fsync_steps(options, std::move(file));
+Result<std::unique_ptr<TwoStepPath>>
+TwoStepPath::open(SyncKind kind, const Job& job, UniqueFd file) {
+    if (kind == SyncKind::fsync) return open_fsync_steps(job, std::move(file));
     PROMTACT_TRY_ASSIGN(
         BlockWriter writer, BlockWriter::open(
                                 std::move(file), {.mode = uring::WriteMode::write_only,
                                                   .depth = 1,
-                                                  .write_bytes_max = options.bytes,
-                                                  .ring = {.only = options.ring}}));
+                                                  .write_bytes_max = operation_bytes(job),
+                                                  .ring = {.only = job.ring}}));
     return std::unique_ptr<TwoStepPath>(
-        std::make_unique<WriterSteps>(options.bytes, std::move(writer)));
+        std::make_unique<WriterSteps>(operation_bytes(job), std::move(writer)));
 }
 
 } // namespace promtact::harness::bench

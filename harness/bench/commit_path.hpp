@@ -33,31 +33,22 @@ class CommitPath {
     /// Writes the job's blocks at offset and makes them durable as its method says.
     virtual Result<void> commit(std::uint64_t offset) = 0;
     virtual Result<void> close() = 0;
-    [[nodiscard]] virtual std::uint64_t system_calls() const noexcept = 0;
 };
 
 /// One operation in two steps that can be timed apart: the write, and the sync after it. fdatasync
 /// is the block writer's `separate` protocol; fsync is the Go version's, which the block writer
 /// does not offer, since syncing the metadata too buys nothing on blocks that exist.
-class TwoStepPath {
+class TwoStepPath : public CommitPath {
   public:
-    struct Options {
-        SyncKind sync = SyncKind::fdatasync;
-        std::uint32_t bytes = block_bytes; // of one write
-        std::optional<uring::RingMode> ring{};
-    };
     /// file: opened O_RDWR | O_DIRECT. Errors: of the ring.
-    static Result<std::unique_ptr<TwoStepPath>> open(const Options& options, UniqueFd file);
-
-    TwoStepPath() = default;
-    TwoStepPath(const TwoStepPath&) = delete;
-    TwoStepPath& operator=(const TwoStepPath&) = delete;
-    virtual ~TwoStepPath() = default;
+    static Result<std::unique_ptr<TwoStepPath>> open(SyncKind kind, const Job& job, UniqueFd file);
 
     virtual Result<void> write(std::uint64_t offset) = 0;
     virtual Result<void> sync() = 0;
-    virtual Result<void> close() = 0;
-    [[nodiscard]] virtual std::uint64_t system_calls() const noexcept = 0;
+    Result<void> commit(std::uint64_t offset) final {
+        PROMTACT_TRY(write(offset));
+        return sync();
+    }
 };
 
 } // namespace promtact::harness::bench

@@ -3,11 +3,14 @@
 #include "bench/job.hpp"
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <ctime>
+#include <utility>
 #include <vector>
 
 #include <fcntl.h>
+#include <unistd.h>
 
 #include <promtact/uring/block_writer.hpp>
 
@@ -107,7 +110,6 @@ Result<void> run_deep(const Job& job, UniqueFd file, const JobLimits& limits, Jo
     Cursor cursor(job, limits);
     PROMTACT_TRY(run_queued(writer, job.depth, block, cursor, result));
     result.operations = cursor.issued();
-    result.system_calls = writer.stats().system_calls;
     return writer.close();
 }
 
@@ -118,48 +120,23 @@ run_shallow(const Job& job, UniqueFd file, const JobLimits& limits, JobResult& r
     Cursor cursor(job, limits);
     PROMTACT_TRY(run_one_by_one(*path, cursor, result));
     result.operations = cursor.issued();
-    result.system_calls = path->system_calls();
     return path->close();
 }
 
 } // namespace
 
 std::string_view to_string(Layout layout) noexcept {
-    switch (layout) {
-    case Layout::append:
-        return "append";
-    case Layout::unwritten:
-        return "unwritten";
-    case Layout::keep_size:
-        return "keep_size";
-    case Layout::overwritten:
-        return "overwritten";
-    }
-    PROMTACT_UNREACHABLE();
+    constexpr std::array names{"append", "unwritten", "keep_size", "overwritten"};
+    static_assert(names.size() == std::to_underlying(Layout::overwritten) + 1);
+    return names[std::to_underlying(layout)];
 }
 
 std::string_view to_string(Method method) noexcept {
-    switch (method) {
-    case Method::pwrite_fdatasync:
-        return "pwrite_fdatasync";
-    case Method::pwrite_fsync:
-        return "pwrite_fsync";
-    case Method::pwrite_dsync:
-        return "pwrite_dsync";
-    case Method::separate:
-        return "separate";
-    case Method::separate_fsync:
-        return "separate_fsync";
-    case Method::linked:
-        return "linked";
-    case Method::dsync:
-        return "dsync";
-    case Method::inline_fdatasync:
-        return "inline_fdatasync";
-    case Method::write_only:
-        return "write_only";
-    }
-    PROMTACT_UNREACHABLE();
+    constexpr std::array names{
+        "pwrite_fdatasync", "pwrite_fsync", "pwrite_dsync",     "separate",  "separate_fsync",
+        "linked",           "dsync",        "inline_fdatasync", "write_only"};
+    static_assert(names.size() == std::to_underlying(Method::write_only) + 1);
+    return names[std::to_underlying(method)];
 }
 
 std::string_view to_string(SyncKind kind) noexcept {
@@ -170,17 +147,11 @@ std::uint64_t JobResult::operations_per_second() const noexcept {
     return rate(operations, elapsed_ns);
 }
 
-std::uint64_t TwoStepResult::operations_per_second() const noexcept {
-    return rate(operations, elapsed_ns);
-}
-
 void JobResult::merge(const JobResult& other) {
     latency.merge(other.latency);
     operations += other.operations;
-    blocks += other.blocks;
     elapsed_ns += other.elapsed_ns;
     cpu_ns += other.cpu_ns;
-    system_calls += other.system_calls;
     if (!other.traffic) return;
     if (!traffic) traffic.emplace();
     *traffic += *other.traffic;
@@ -220,21 +191,20 @@ Result<JobResult> run_job(
         PROMTACT_TRY(run_shallow(job, std::move(direct), limits, result));
     }
     result.cpu_ns = clock_ns(CLOCK_THREAD_CPUTIME_ID) - cpu;
-    result.blocks = result.operations * job.blocks_per_flush;
     if (watch == nullptr) return result;
     PROMTACT_TRY_ASSIGN(const DiskTraffic after, watch->read());
     result.traffic = after - before;
     return result;
 }
 
-Result<TwoStepResult> run_two_steps(
+Result<RunFigures> run_two_steps(
     const gates::SyncedFile& file, std::uint64_t operations, SyncKind kind,
     std::optional<uring::RingMode> ring) {
     PROMTACT_TRY_ASSIGN(UniqueFd direct, file.reopen(O_RDWR | O_DIRECT));
     PROMTACT_TRY_ASSIGN(
-        const std::unique_ptr<TwoStepPath> path,
-        TwoStepPath::open({.sync = kind, .bytes = block_bytes, .ring = ring}, std::move(direct)));
-    TwoStepResult result;
+        const auto path, TwoStepPath::open(kind, {.ring = ring}, std::move(direct)));
+    Histogram writes;
+    Histogram syncs;
     const std::uint64_t start = clock_ns(CLOCK_MONOTONIC);
     std::uint64_t now = start;
     for (std::uint64_t i = 0; i < operations; ++i) {
@@ -242,14 +212,12 @@ Result<TwoStepResult> run_two_steps(
         const std::uint64_t written = clock_ns(CLOCK_MONOTONIC);
         PROMTACT_TRY(path->sync());
         const std::uint64_t synced = clock_ns(CLOCK_MONOTONIC);
-        result.write.record(written - now);
-        result.sync.record(synced - written);
+        writes.record(written - now);
+        syncs.record(synced - written);
         now = synced;
     }
-    result.operations = operations;
-    result.elapsed_ns = now - start;
     PROMTACT_TRY(path->close());
-    return result;
+    return RunFigures{rate(operations, now - start), writes.p50() + syncs.p50()};
 }
 
 } // namespace promtact::harness::bench

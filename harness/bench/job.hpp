@@ -15,6 +15,7 @@
 #include <promtact/base/histogram.hpp>
 #include <promtact/base/host/disk_watch.hpp>
 #include <promtact/base/result.hpp>
+#include <promtact/comparison/peer.hpp>
 #include <promtact/gates/synced_file.hpp>
 #include <promtact/uring/ring.hpp>
 
@@ -68,10 +69,8 @@ struct JobLimits {
 struct JobResult {
     Histogram latency{}; // ns per operation
     std::uint64_t operations = 0;
-    std::uint64_t blocks = 0;
     std::uint64_t elapsed_ns = 0;
-    std::uint64_t cpu_ns = 0;       // user and system time of this thread, without kernel workers
-    std::uint64_t system_calls = 0; // 0 where not counted
+    std::uint64_t cpu_ns = 0; // user and system time of this thread, without kernel workers
     std::optional<DiskTraffic> traffic{};
 
     [[nodiscard]] std::uint64_t operations_per_second() const noexcept;
@@ -88,17 +87,9 @@ prepare_file(const std::filesystem::path& directory, Layout layout, std::uint64_
 Result<JobResult> run_job(
     const Job& job, const gates::SyncedFile& file, const JobLimits& limits, const DiskWatch* watch);
 
-/// The two steps of an operation, timed apart, as fio reports them. Units: ns.
-struct TwoStepResult {
-    Histogram write{};
-    Histogram sync{};
-    std::uint64_t operations = 0;
-    std::uint64_t elapsed_ns = 0;
-    [[nodiscard]] std::uint64_t operations_per_second() const noexcept;
-};
-
-/// Overwrites the first `operations` blocks once, each followed by a sync.
-Result<TwoStepResult> run_two_steps(
+/// Overwrites the first `operations` blocks once, each followed by a sync. The two steps are timed
+/// apart, as fio reports them, and the p50 is the sum of theirs.
+Result<RunFigures> run_two_steps(
     const gates::SyncedFile& file, std::uint64_t operations, SyncKind kind,
     std::optional<uring::RingMode> ring);
 

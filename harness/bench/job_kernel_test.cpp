@@ -41,7 +41,6 @@ TEST(BenchJob, EveryRungOfTheLadderRuns) {
             }
             EXPECT_EQ(rung.total.operations, 8U) << rung.job.name;
             EXPECT_EQ(rung.total.latency.count(), 8U) << rung.job.name;
-            EXPECT_EQ(rung.total.blocks, 8U * rung.job.blocks_per_flush) << rung.job.name;
         }
     }
 }

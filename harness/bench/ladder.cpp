@@ -9,7 +9,6 @@ namespace {
 
 Section layouts() {
     Section section{
-        .name = "layout",
         .title = "File layout",
         .question =
             "What does writing to a growing or preallocated file cost, compared with overwriting?"};
@@ -31,7 +30,6 @@ Section layouts() {
 
 Section methods() {
     Section section{
-        .name = "method",
         .title = "Flush method",
         .question = "Which way of flushing is cheapest on blocks that exist?"};
     for (const Method method :
@@ -46,7 +44,6 @@ Section methods() {
 
 Section depths() {
     Section section{
-        .name = "depth",
         .title = "Queue depth",
         .question = "How does throughput scale with concurrent writes, each with its own flush?"};
     for (std::uint32_t depth = 1; depth <= 64; depth *= 2) {
@@ -58,7 +55,6 @@ Section depths() {
 
 Section rings() {
     Section section{
-        .name = "ring",
         .title = "Ring mode",
         .question = "What do deferred and cooperative task work gain, alone and at depth?"};
     for (const uring::RingMode mode :
@@ -73,7 +69,6 @@ Section rings() {
 
 Section groups() {
     Section section{
-        .name = "group",
         .title = "Group commit",
         .question = "What does group commit gain, as one large write or as many small ones?"};
     for (std::uint32_t blocks = 1; blocks <= 64; blocks *= 2) {

@@ -18,7 +18,6 @@ namespace promtact::harness::bench {
 
 /// A group of rungs that may be compared with each other.
 struct Section {
-    std::string name{};     // snake_case
     std::string title{};    // for people
     std::string question{}; // what the section answers
     std::vector<Job> jobs{};

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include "bench/picture.hpp"
-
 #include <algorithm>
 
 #include <promtact/base/text/chart_axis.hpp>
@@ -9,6 +7,8 @@
 #include <promtact/comparison/statistics.hpp>
 #include <promtact/gates/format.hpp>
 #include <promtact/gates/svg_chart.hpp>
+
+#include "bench/report.hpp"
 
 namespace promtact::harness::bench {
 namespace {
@@ -29,21 +29,18 @@ std::vector<const RungResult*> drawn(const SectionResult& result) {
 
 std::uint64_t highest(const std::vector<const RungResult*>& rungs) {
     std::uint64_t most = 1;
-    for (const RungResult* rung : rungs) {
-        most = std::max(
-            most, *std::max_element(rung->ops_per_round.begin(), rung->ops_per_round.end()));
-    }
+    for (const RungResult* rung : rungs)
+        most = std::max(most, std::ranges::max(rung->ops_per_round));
     return most;
 }
 
 std::string bar_of(const RungResult& rung, std::int64_t top, const markup::Axis& axis) {
-    const auto [low, high] =
-        std::minmax_element(rung.ops_per_round.begin(), rung.ops_per_round.end());
+    const auto [low, high] = std::ranges::minmax(rung.ops_per_round);
     const std::uint64_t ops = median(rung.ops_per_round);
     const std::int64_t middle = top + row_height / 2;
     return markup::label(bars_left - 8, middle + 4, "end", rung.job.name) +
            markup::box(bars_left, top + 3, axis.at(ops) - bars_left, row_height - 6, "#4a7fb5") +
-           markup::line(axis.at(*low), middle, axis.at(*high), middle, "#1c2330") +
+           markup::line(axis.at(low), middle, axis.at(high), middle, "#1c2330") +
            markup::label(
                bars_right + 10, middle + 4, "start",
                gates::grouped(ops) + "/s, p50 " + gates::duration_text(rung.total.latency.p50()) +

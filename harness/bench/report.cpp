@@ -18,26 +18,17 @@ namespace {
 using gates::Ratio;
 using gates::Scalar;
 
-std::string median_text(const RungResult& rung) {
-    return gates::grouped(median(rung.ops_per_round));
-}
-
-std::string spread_text(const RungResult& rung) {
-    const auto [low, high] =
-        std::minmax_element(rung.ops_per_round.begin(), rung.ops_per_round.end());
-    return gates::grouped(*low) + "-" + gates::grouped(*high);
-}
-
 std::vector<std::string> row_of(const RungResult& rung, std::uint64_t first_ops) {
     const JobResult& total = rung.total;
     const auto per_operation = [&](std::uint64_t amount) {
         return total.traffic ? gates::ratio_text(amount, total.operations) : std::string("-");
     };
     const DiskTraffic traffic = total.traffic.value_or(DiskTraffic{});
+    const auto [low, high] = std::ranges::minmax(rung.ops_per_round);
     return {
         rung.job.name,
-        median_text(rung),
-        spread_text(rung),
+        gates::grouped(median(rung.ops_per_round)),
+        gates::grouped(low) + "-" + gates::grouped(high),
         gates::duration_text(total.latency.p50()),
         gates::duration_text(total.latency.p99()),
         gates::duration_text(total.latency.p999()),
@@ -70,13 +61,17 @@ void add_rung(const RungResult& rung, gates::GateRecord& record) {
     record.samples.push_back({name, "operations_per_second", rung.ops_per_round});
 }
 
-std::string interval_text(const RatioInterval& interval) {
-    const auto ratio = [](std::uint64_t ppm) { return gates::ratio_text(ppm, 1'000'000); };
-    return ratio(interval.point_ppm) + " [" + ratio(interval.low_ppm) + ", " +
-           ratio(interval.high_ppm) + "]";
+} // namespace
+
+std::string ppm_text(std::uint64_t ppm) {
+    return gates::ratio_text(ppm, 1'000'000);
 }
 
-} // namespace
+std::string interval_text(const RatioInterval& interval) {
+    return format_text(
+        "{} [{}, {}]", ppm_text(interval.point_ppm), ppm_text(interval.low_ppm),
+        ppm_text(interval.high_ppm));
+}
 
 gates::GateRecord benchmark_record(const Circumstances& circumstances) {
     gates::GateRecord record;
@@ -157,8 +152,7 @@ ladder_record(const std::vector<SectionResult>& results, const Circumstances& ci
             failed += rung.failure.empty() ? 0 : 1;
         }
     }
-    record.summary = "measured " + std::to_string(rungs - failed) + " of " + std::to_string(rungs) +
-                     " ways to write durably";
+    record.summary = format_text("measured {} of {} ways to write durably", rungs - failed, rungs);
     return record;
 }
 
@@ -177,7 +171,7 @@ gates::GateRecord peer_record(
     record.id = "commit_path_vs_fio_" + std::string(to_string(sync));
     record.revision = 2;
     record.title =
-        "Commit path compared with fio, " + std::string(to_string(sync)) + " after each write";
+        format_text("Commit path compared with fio, {} after each write", to_string(sync));
     record.peers = {{"fio", fio_version}};
     record.establishes =
         "throughput and median latency of one 4 KiB write and its flush at a time over existing "
@@ -209,8 +203,7 @@ gates::GateRecord peer_record(
         break;
     case PeerVerdict::inconclusive:
         record.verdict = gates::Verdict::error;
-        record.reason =
-            "inconclusive after " + std::to_string(comparison.rounds) + " rounds: " + found;
+        record.reason = format_text("inconclusive after {} rounds: {}", comparison.rounds, found);
         record.remedy = "run again on a quieter machine, or with more -blocks";
         break;
     }

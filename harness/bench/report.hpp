@@ -20,12 +20,27 @@ namespace promtact::harness::bench {
 /// One table per section, with what each rung costs relative to the first of its section.
 std::string ladder_text(const std::vector<SectionResult>& results);
 
+/// One self-contained HTML page. Each section has a bar of operations per second for each rung, and
+/// the latency distributions of up to 8 rungs. subtitle: where and when.
+std::string ladder_page(const std::vector<SectionResult>& results, std::string_view subtitle);
+
 /// Circumstances of a run that every record of it carries.
 struct Circumstances {
-    std::filesystem::path directory{};
     gates::RunRecord run{}; // started_at and duration_ns included
     std::vector<gates::Parameter> parameters{};
 };
+
+/// The fields that the records of all benchmarks share.
+gates::GateRecord benchmark_record(const Circumstances& circumstances);
+/// The point of the interval as `name`, its ends as name_low and name_high.
+void add_interval(
+    const std::string& name, const RatioInterval& interval, gates::GateRecord& record);
+/// The runs of one side as samples.
+void add_runs(
+    const std::string& side, const std::vector<RunFigures>& runs, gates::GateRecord& record);
+/// "0.974", and "0.974 [0.960, 0.990]".
+std::string ppm_text(std::uint64_t ppm);
+std::string interval_text(const RatioInterval& interval);
 
 gates::GateRecord
 ladder_record(const std::vector<SectionResult>& results, const Circumstances& circumstances);

@@ -11,7 +11,6 @@
 
 #include <promtact/gates/campaign.hpp>
 
-#include "bench/picture.hpp"
 #include "bench/report.hpp"
 #include "temporary_directory.hpp"
 
@@ -27,7 +26,6 @@ RungResult rung(const std::string& name, std::uint64_t ops) {
     for (std::uint64_t i = 0; i < 100; ++i)
         result.total.latency.record(100'000 + i * 1000);
     result.total.operations = 100;
-    result.total.blocks = 100;
     result.total.elapsed_ns = 1'000'000;
     result.total.traffic = DiskTraffic{.flushes = 50, .writes = 100, .write_bytes = 409'600};
     result.ops_per_round = {ops, ops + 10, ops - 10};
@@ -36,7 +34,7 @@ RungResult rung(const std::string& name, std::uint64_t ops) {
 
 std::vector<SectionResult> results() {
     SectionResult section;
-    section.section = {.name = "method", .title = "How <durable>", .question = "Which?"};
+    section.section = {.title = "How <durable>", .question = "Which?"};
     section.rungs = {rung("slow", 1000), rung("fast", 2000), {}};
     section.rungs[2].job.name = "absent";
     section.rungs[2].failure = "RWF_DSYNC & more: not supported here";
@@ -45,7 +43,6 @@ std::vector<SectionResult> results() {
 
 Circumstances circumstances() {
     Circumstances made;
-    made.directory = ".";
     made.run.started_at = "2026-11-29T20:48:20Z";
     made.run.commit = "unknown";
     made.run.command = {"promtact", "bench", "storage"};

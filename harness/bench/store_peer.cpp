@@ -258,12 +258,11 @@ open_sqlite(const std::filesystem::path& directory, std::uint32_t threads, std::
 }
 
 constexpr StorePeer peers[] = {
-    {"rocksdb", "librocksdb7.8", "WriteOptions.sync", 0,
-     &open_rocksdb<LogStructuredStore::LogFiles::appended>},
-    {"rocksdb_recycled", "librocksdb7.8", "WriteOptions.sync, recycle_log_file_num", 0,
+    {"rocksdb", "WriteOptions.sync", 0, &open_rocksdb<LogStructuredStore::LogFiles::appended>},
+    {"rocksdb_recycled", "WriteOptions.sync, recycle_log_file_num", 0,
      &open_rocksdb<LogStructuredStore::LogFiles::recycled>},
-    {"leveldb", "libleveldb1d", "WriteOptions.sync", 1'200'000, &open_leveldb},
-    {"sqlite", "libsqlite3-0", "journal_mode=WAL, synchronous=FULL", 0, &open_sqlite},
+    {"leveldb", "WriteOptions.sync", 1'200'000, &open_leveldb},
+    {"sqlite", "journal_mode=WAL, synchronous=FULL", 0, &open_sqlite},
 };
 
 struct ThreadRun {

@@ -32,7 +32,6 @@ class Store {
 
 struct StorePeer {
     std::string_view name{};
-    std::string_view package{}; // of Debian, that holds its library
     std::string_view setting{}; // how it is told to be durable
     /// Of durable puts by 64 threads: the log's rate to the store's. 0: shown, not judged
     std::uint64_t ratio_ppm_min = 0;

@@ -5,47 +5,39 @@
 #include <algorithm>
 
 #include <promtact/base/text.hpp>
+#include <promtact/base/text/format.hpp>
 #include <promtact/comparison/statistics.hpp>
 #include <promtact/gates/format.hpp>
 #include <promtact/gates/text_table.hpp>
 
-#include "bench/report_parts_internal.hpp"
 #include "bench/wal_comparison.hpp"
 
 namespace promtact::harness::bench {
 namespace {
 
-std::string ratio(std::uint64_t ppm) {
-    return gates::ratio_text(ppm, 1'000'000);
-}
-
-std::string bracketed(const RatioInterval& ops) {
-    return ratio(ops.point_ppm) + " [" + ratio(ops.low_ppm) + ", " + ratio(ops.high_ppm) + "]";
-}
-
 std::string name_of(const WalRow& row) {
-    const WalJob& job = row.job;
-    return std::string(to_string(job.style)) + "_" + std::to_string(job.writers) + "_x_" +
-           std::to_string(job.record_bytes);
+    return format_text(
+        "{}_{}_x_{}", to_string(row.job.style), row.job.writers, row.job.record_bytes);
 }
 
 std::string demand_text(const PeerLimits& limits) {
     if (limits.operations_ratio_ppm_min == 0) return "shown";
-    return ratio(limits.operations_ratio_ppm_min);
+    return ppm_text(limits.operations_ratio_ppm_min);
 }
 
-void add_sample_size(
-    const std::string& name, const PeerComparison& comparison, gates::GateRecord& record) {
+void add_ratio(
+    const std::string& name, const PeerComparison& comparison, std::uint64_t ppm_min,
+    gates::GateRecord& record) {
+    add_interval(name + "_ratio", comparison.operations, record);
     record.parameters.push_back({name + "_rounds", std::uint64_t{comparison.rounds}});
     record.parameters.push_back({name + "_pairs", std::uint64_t{comparison.ours.size()}});
+    record.measurements.push_back(
+        {name + "_ratio_min", "ppm", "minimum to pass", gates::Scalar{ppm_min}});
 }
 
 void add_fio(const std::string& name, const FioRatio& row, gates::GateRecord& record) {
     record.parameters.push_back({name + "_baseline", row.mode});
-    add_interval(name + "_ratio", row.comparison.operations, record);
-    add_sample_size(name, row.comparison, record);
-    record.measurements.push_back(
-        {name + "_ratio_min", "ppm", "minimum to pass", gates::Scalar{0}});
+    add_ratio(name, row.comparison, 0, record);
     record.measurements.push_back(
         {name + "_throughput", "operations_per_second", "median of the runs, records",
          gates::Scalar{median_ops(row.comparison.ours)}});
@@ -66,11 +58,7 @@ void add_row(const WalRow& row, gates::GateRecord& record) {
     const std::string name = "bare_" + name_of(row);
     record.parameters.push_back({name + "_sync", row.bare_sync});
     add_interval(name + "_p50_ratio", row.comparison.p50, record);
-    add_interval(name + "_ratio", row.comparison.operations, record);
-    add_sample_size(name, row.comparison, record);
-    record.measurements.push_back(
-        {name + "_ratio_min", "ppm", "minimum to pass",
-         gates::Scalar{row.limits.operations_ratio_ppm_min}});
+    add_ratio(name, row.comparison, row.limits.operations_ratio_ppm_min, record);
     add_runs(name + "_log", row.comparison.ours, record);
     add_runs(name, row.comparison.theirs, record);
     add_fio(name_of(row), row.fio, record);
@@ -78,17 +66,12 @@ void add_row(const WalRow& row, gates::GateRecord& record) {
 }
 
 std::string name_of(const StoreRow& row) {
-    return std::string(row.store->name) + "_" + std::to_string(row.writers) + "_x_" +
-           std::to_string(store_record_bytes);
+    return format_text("{}_{}_x_{}", row.store->name, row.writers, store_record_bytes);
 }
 
 void add_store(const StoreRow& row, gates::GateRecord& record) {
     const std::string name = name_of(row);
-    add_interval(name + "_ratio", row.comparison.operations, record);
-    add_sample_size(name, row.comparison, record);
-    record.measurements.push_back(
-        {name + "_ratio_min", "ppm", "minimum to pass",
-         gates::Scalar{row.limits.operations_ratio_ppm_min}});
+    add_ratio(name, row.comparison, row.limits.operations_ratio_ppm_min, record);
     record.measurements.push_back(
         {name + "_log", "operations_per_second", "median of the runs, records of the log",
          gates::Scalar{median_ops(row.comparison.ours)}});
@@ -126,7 +109,7 @@ std::string rows_summary(const Rows& rows, const std::string& peer) {
     if (ratios.empty()) return "no row has a target against " + peer;
     const auto range = [](const std::vector<std::uint64_t>& values) {
         const auto [low, high] = std::minmax_element(values.begin(), values.end());
-        return ratio(*low) + (*low == *high ? "" : " to " + ratio(*high));
+        return ppm_text(*low) + (*low == *high ? "" : " to " + ppm_text(*high));
     };
     return std::to_string(ratios.size()) + " of " + std::to_string(rows.size()) +
            " rows have a target against " + peer + " (" + range(targets) + ") and reach " +
@@ -139,8 +122,8 @@ void conclude(const WalComparison& comparison, gates::GateRecord& record) {
     const auto judge = [&](const std::string& name, const PeerLimits& limits,
                            const PeerComparison& measured) {
         if (limits.operations_ratio_ppm_min == 0) return;
-        const std::string text =
-            " " + name + " " + bracketed(measured.operations) + " of " + demand_text(limits) + ";";
+        const std::string text = " " + name + " " + interval_text(measured.operations) + " of " +
+                                 demand_text(limits) + ";";
         if (measured.verdict == PeerVerdict::fail) failed += text;
         if (measured.verdict == PeerVerdict::inconclusive) open += text;
     };
@@ -173,7 +156,7 @@ std::string stores_text(const WalComparison& comparison) {
             {std::string(row.store->name) + " " + row.version, std::to_string(row.writers),
              std::to_string(store_record_bytes), gates::grouped(median_ops(row.comparison.ours)),
              gates::grouped(median_ops(row.comparison.theirs)),
-             bracketed(row.comparison.operations), demand_text(row.limits),
+             interval_text(row.comparison.operations), demand_text(row.limits),
              judged ? std::string(to_string(row.comparison.verdict)) : "-",
              std::string(row.store->setting)});
     }
@@ -189,8 +172,8 @@ std::string bare_text(const WalComparison& comparison) {
             {std::string(to_string(row.job.style)), std::to_string(row.job.writers),
              std::to_string(row.job.record_bytes), gates::grouped(median_ops(row.comparison.ours)),
              row.bare_sync, gates::grouped(median_ops(row.comparison.theirs)),
-             bracketed(row.comparison.operations), demand_text(row.limits),
-             std::string(to_string(row.comparison.verdict)), bracketed(row.comparison.p50)});
+             interval_text(row.comparison.operations), demand_text(row.limits),
+             std::string(to_string(row.comparison.verdict)), interval_text(row.comparison.p50)});
     }
     return table.plain();
 }
@@ -204,7 +187,7 @@ std::string fio_text(const WalComparison& comparison) {
             {std::string(to_string(job.style)), std::to_string(job.writers),
              std::to_string(job.record_bytes), gates::grouped(median_ops(row.comparison.ours)),
              row.mode, gates::grouped(median_ops(row.comparison.theirs)),
-             bracketed(row.comparison.operations), bracketed(row.comparison.p50),
+             interval_text(row.comparison.operations), interval_text(row.comparison.p50),
              gates::duration_text(row.last.latency.p50()),
              gates::duration_text(row.last.latency.p99()),
              gates::ratio_text(row.last.records, std::max<std::uint64_t>(1, row.last.syncs))});

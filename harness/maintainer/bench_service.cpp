@@ -80,10 +80,8 @@ int run_bench_service(std::span<const std::string> arguments) {
     }
     std::vector<gates::GateRecord> records{bench::service_record(*comparison, options)};
     records[0].run = maintainer_run(started, name, arguments, common.seed_value);
-    const int code = bench_exit_code(records);
-    const int printed =
-        bench_conclude(name, common, std::move(records), bench::service_text(*comparison), started);
-    return printed != 0 ? printed : code;
+    return bench_conclude(
+        name, common, std::move(records), bench::service_text(*comparison), started);
 }
 
 } // namespace promtact::harness

@@ -3,9 +3,8 @@
 //
 // promtact-maintainer compare-fio: the commit path beside fio.
 #include <cstdio>
-#include <optional>
 
-#include <promtact/base/error_text.hpp>
+#include <promtact/base/text/format.hpp>
 #include <promtact/cli/fail.hpp>
 #include <promtact/gates/format.hpp>
 
@@ -45,44 +44,25 @@ struct FioOptions {
     std::uint64_t rounds = 3;
 };
 
-std::optional<uring::RingMode> ring_mode(const std::string& name) {
-    for (const uring::RingMode mode :
-         {uring::RingMode::deferred, uring::RingMode::cooperative, uring::RingMode::plain})
-        if (uring::to_string(mode) == name) return mode;
-    return std::nullopt;
-}
-
-Result<bench::RunFigures>
-run_ours(const FioOptions& options, const gates::SyncedFile& file, SyncKind sync) {
-    PROMTACT_TRY_ASSIGN(
-        const bench::TwoStepResult result,
-        bench::run_two_steps(file, options.operations, sync, ring_mode(options.ring)));
-    return bench::RunFigures{
-        .operations_per_second = result.operations_per_second(),
-        .p50_ns = result.write.p50() + result.sync.p50()};
-}
-
-Result<bench::RunFigures>
-run_peer(const gates::SyncedFile& file, std::uint64_t operations, SyncKind sync) {
-    PROMTACT_TRY_ASSIGN(
-        const bench::FioFigures fio,
-        bench::run_fio(file, {.operations = operations, .sync = sync}));
-    return bench::RunFigures{
-        .operations_per_second = fio.operations_per_second, .p50_ns = fio.operation_p50()};
-}
-
 Result<bench::PeerComparison> compare(
     const FioOptions& options, const gates::SyncedFile& file, SyncKind sync, std::string& text) {
     bench::PeerPlan plan;
     plan.blocks = static_cast<std::uint32_t>(options.blocks);
     plan.rounds_max = static_cast<std::uint32_t>(options.rounds);
     plan.seed = options.common.seed_value;
-    plan.ours = [&] { return run_ours(options, file, sync); };
-    plan.theirs = [&] { return run_peer(file, options.operations, sync); };
+    using uring::RingMode;
+    const auto ring =
+        choice_named(options.ring, {RingMode::deferred, RingMode::cooperative, RingMode::plain});
+    plan.ours = [&] { return bench::run_two_steps(file, options.operations, sync, ring); };
+    plan.theirs = [&]() -> Result<bench::RunFigures> {
+        PROMTACT_TRY_ASSIGN(
+            const auto fio, bench::run_fio(file, {.operations = options.operations, .sync = sync}));
+        return bench::RunFigures{fio.operations_per_second, fio.operation_p50()};
+    };
     plan.after_round = [&](const bench::PeerComparison& round) {
-        const std::string line =
-            std::string(to_string(sync)) + " round " + std::to_string(round.rounds) + ": " +
-            std::string(to_string(round.verdict)) + "; " + bench::round_text(round) + "\n";
+        const std::string line = format_text(
+            "{} round {}: {}; {}\n", to_string(sync), round.rounds, to_string(round.verdict),
+            bench::round_text(round));
         text += line;
         std::fputs(line.c_str(), stderr);
     };
@@ -105,12 +85,6 @@ Result<void> add_fastest_mode(
     return {};
 }
 
-std::vector<SyncKind> kinds_of(const std::string& sync) {
-    if (sync == "fdatasync") return {SyncKind::fdatasync};
-    if (sync == "fsync") return {SyncKind::fsync};
-    return {SyncKind::fdatasync, SyncKind::fsync};
-}
-
 Result<std::vector<gates::GateRecord>>
 compare_all(const FioOptions& options, std::span<const std::string> words, std::string& text) {
     PROMTACT_TRY_ASSIGN(const std::string version, bench::fio_version());
@@ -119,23 +93,22 @@ compare_all(const FioOptions& options, std::span<const std::string> words, std::
         bench::prepare_file(
             options.common.directory, bench::Layout::overwritten, options.operations));
     std::vector<gates::GateRecord> records;
-    for (const SyncKind sync : kinds_of(options.sync)) {
+    for (const SyncKind sync : {SyncKind::fdatasync, SyncKind::fsync}) {
+        if (options.sync != "both" && options.sync != to_string(sync)) continue;
         const Started started;
         PROMTACT_TRY_ASSIGN(
             const bench::PeerComparison comparison, compare(options, file, sync, text));
         records.push_back(
             bench::peer_record(
                 comparison, {}, sync, version,
-                {.directory = options.common.directory,
-                 .run = maintainer_run(started, "compare-fio", words, options.common.seed_value),
+                {.run = maintainer_run(started, "compare-fio", words, options.common.seed_value),
                  .parameters = {
                      {"operations_per_run", options.operations}, {"ring", options.ring}}}));
         PROMTACT_TRY(add_fastest_mode(options, file, sync, comparison, records.back(), text));
-        text += records.back().id + ": " +
-                (comparison.verdict == bench::PeerVerdict::inconclusive
-                     ? "budget_exhausted"
-                     : std::string(to_string(comparison.verdict))) +
-                "\n";
+        const bool open = comparison.verdict == bench::PeerVerdict::inconclusive;
+        text += format_text(
+            "{}: {}\n", records.back().id,
+            open ? "budget_exhausted" : to_string(comparison.verdict));
     }
     return records;
 }
@@ -161,15 +134,9 @@ int run_compare_fio(std::span<const std::string> words) {
     const Started started;
     std::string text;
     auto records = compare_all(options, words, text);
-    if (!records) {
-        const char* const word = bench_exit_of(records.error()) == 77 ? "unsupported: " : "";
-        return fail(
-            "compare-fio", word + describe(records.error()), bench_exit_of(records.error()));
-    }
-    const int code = bench_exit_code(*records);
-    const int printed = bench_conclude(
+    if (!records) return bench_fail("compare-fio", records.error());
+    return bench_conclude(
         "compare-fio", options.common, std::move(*records), std::move(text), started);
-    return printed != 0 ? printed : code;
 }
 
 } // namespace promtact::harness

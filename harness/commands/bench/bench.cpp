@@ -18,7 +18,6 @@
 #include <promtact/gates/host_facts.hpp>
 
 #include "bench/ladder.hpp"
-#include "bench/picture.hpp"
 #include "bench/report.hpp"
 #include "bench_common.hpp"
 #include "commands/evidence/started.hpp"
@@ -81,15 +80,6 @@ storage_parameters(const StorageOptions& options, const Result<FileLocation>& lo
     return parameters;
 }
 
-int write_picture(
-    const std::string& path, const std::vector<bench::SectionResult>& results,
-    const gates::RunRecord& run) {
-    const std::string page =
-        bench::ladder_page(results, "Measured " + run.started_at + ", commit " + run.commit);
-    const auto written = write_output(path, page);
-    return written ? 0 : fail("bench storage", describe(written.error()), 1);
-}
-
 // Without counters the ladder still measures; the columns stay empty.
 std::optional<DiskWatch> watch_below(const Result<FileLocation>& location) {
     if (!location) return std::nullopt;
@@ -119,12 +109,13 @@ int run_storage(
         return fail("bench storage", describe(results.error()), bench_exit_of(results.error()));
     }
     const bench::Circumstances circumstances{
-        .directory = options.common.directory,
         .run = started.finish("bench", words, options.common.seed_value),
         .parameters = storage_parameters(options, location)};
     if (!options.picture.empty()) {
-        if (const int code = write_picture(options.picture, *results, circumstances.run); code != 0)
-            return code;
+        const gates::RunRecord& run = circumstances.run;
+        const std::string subtitle = "Measured " + run.started_at + ", commit " + run.commit;
+        const auto written = write_output(options.picture, bench::ladder_page(*results, subtitle));
+        if (!written) return fail("bench storage", describe(written.error()), 1);
     }
     return bench_conclude(
         "bench storage", options.common, {bench::ladder_record(*results, circumstances)},

@@ -14,29 +14,14 @@
 #include "bench/report.hpp"
 
 namespace promtact::harness {
-namespace {
-
-namespace fs = std::filesystem;
-
-// The umbrella flushes and reports a full stdout.
-int print(const std::string& text) {
-    std::fputs(text.c_str(), stdout);
-    return 0;
-}
-
-} // namespace
 
 int bench_exit_of(const Error& error) {
     return error.code == Errc::unsupported || error.code == Errc::denied ? 77 : 1;
 }
 
-int bench_exit_code(const std::vector<gates::GateRecord>& records) {
-    int code = 0;
-    for (const gates::GateRecord& record : records) {
-        if (record.verdict == gates::Verdict::fail) return 1;
-        if (record.verdict != gates::Verdict::pass) code = 5;
-    }
-    return code;
+int bench_fail(std::string_view command, const Error& error) {
+    const int code = bench_exit_of(error);
+    return fail(command, (code == 77 ? "unsupported: " : "") + describe(error), code);
 }
 
 void add_bench_flags(FlagSet& flags, BenchCommon& common) {
@@ -54,7 +39,7 @@ std::optional<std::string> bench_contradiction(BenchCommon& common) {
             return "--host: " + named.error().context;
     }
     std::error_code ignored;
-    if (!fs::is_directory(common.directory, ignored))
+    if (!std::filesystem::is_directory(common.directory, ignored))
         return "--directory: " + common.directory + " is not a directory";
     if (const auto may = check_output_directory(common.out); !may)
         return "--out: " + describe(may.error());
@@ -71,14 +56,18 @@ int bench_conclude(
         bench::publish(records, common.out, common.host, common.directory, started.at());
     if (!campaign) return fail(command, describe(campaign.error()), 1);
     if (!campaign->empty()) text += "result: " + campaign->string() + "\n";
-    if (!common.json) return print(text);
-    std::string json;
+    if (common.json) text.clear();
+    int code = 0;
     for (const gates::GateRecord& record : records) {
-        const auto one = gates::to_json(record);
-        if (!one) return fail(command, describe(one.error()), 1);
-        json += *one;
+        if (record.verdict == gates::Verdict::fail) code = 1;
+        if (record.verdict != gates::Verdict::pass && code == 0) code = 5;
+        if (!common.json) continue;
+        const auto json = gates::to_json(record);
+        if (!json) return fail(command, describe(json.error()), 1);
+        text += *json;
     }
-    return print(json);
+    std::fputs(text.c_str(), stdout); // the umbrella flushes and reports a full stdout
+    return code;
 }
 
 } // namespace promtact::harness

@@ -33,10 +33,19 @@ std::optional<std::string> bench_contradiction(BenchCommon& common);
 
 /// 77 for what the host lacks or forbids, else 1.
 int bench_exit_of(const Error& error);
-/// The worst record decides: 1 failed, 5 inconclusive, 0 passed.
-int bench_exit_code(const std::vector<gates::GateRecord>& records);
+/// Prints the error, after "unsupported: " if its exit code is 77, and returns that code.
+int bench_fail(std::string_view command, const Error& error);
 
-/// Publishes the records and prints them, or the text. Returns 0, or 1 when that failed.
+/// The choice of a flag that has this name, if any.
+template <class Enum>
+std::optional<Enum> choice_named(std::string_view name, std::initializer_list<Enum> choices) {
+    for (const Enum choice : choices)
+        if (to_string(choice) == name) return choice;
+    return std::nullopt;
+}
+
+/// Publishes the records and prints them, or the text. Returns 1 if that or a record failed, 5 if
+/// one is inconclusive, and otherwise 0.
 int bench_conclude(
     const std::string& command, const BenchCommon& common, std::vector<gates::GateRecord> records,
     std::string text, const Started& started);

@@ -3,15 +3,12 @@
 //
 // promtact wal bench: the log beside the most this disk can do.
 #include <cstdio>
-#include <optional>
 #include <string>
 #include <vector>
 
-#include <promtact/base/error_text.hpp>
 #include <promtact/base/numbers.hpp>
 #include <promtact/cli/fail.hpp>
 #include <promtact/cli/flags.hpp>
-#include <promtact/gates/format.hpp>
 
 #include "bench/fio.hpp"
 #include "bench/wal_comparison.hpp"
@@ -61,49 +58,31 @@ struct WalBenchOptions {
     bool stores = true;
 };
 
-std::optional<wal::Engine> engine_named(const std::string& name) {
-    for (const wal::Engine engine :
-         {wal::Engine::inline_sync, wal::Engine::ring_sync, wal::Engine::pwrite}) {
-        if (to_string(engine) == name) return engine;
-    }
-    return std::nullopt;
-}
-
-std::optional<AppendStyle> style_named(const std::string& name) {
-    for (const AppendStyle style :
-         {AppendStyle::callback, AppendStyle::blocking, AppendStyle::loop}) {
-        if (to_string(style) == name) return style;
-    }
-    return std::nullopt;
-}
-
 void show_progress(const bench::WalRow& row) {
     std::fprintf(
         stderr, "%s, %u writers, %u bytes: %s of the bare program, %s of %s\n",
         std::string(to_string(row.job.style)).c_str(), row.job.writers, row.job.record_bytes,
-        gates::ratio_text(row.comparison.operations.point_ppm, 1'000'000).c_str(),
-        gates::ratio_text(row.fio.comparison.operations.point_ppm, 1'000'000).c_str(),
-        row.fio.mode.c_str());
+        bench::ppm_text(row.comparison.operations.point_ppm).c_str(),
+        bench::ppm_text(row.fio.comparison.operations.point_ppm).c_str(), row.fio.mode.c_str());
 }
 
 void show_store(const bench::StoreRow& row) {
     std::fprintf(
         stderr, "beside %s, %u threads: ratio %s\n", std::string(row.store->name).c_str(),
-        row.writers, gates::ratio_text(row.comparison.operations.point_ppm, 1'000'000).c_str());
+        row.writers, bench::ppm_text(row.comparison.operations.point_ppm).c_str());
 }
 
 int run(const WalBenchOptions& options, std::span<const std::string> words) {
+    using wal::Engine;
     const Started started;
-    const auto refused = [](const Error& error) {
-        const char* const word = bench_exit_of(error) == 77 ? "unsupported: " : "";
-        return fail(command, word + describe(error), bench_exit_of(error));
-    };
     const auto version = bench::fio_version();
-    if (!version) return refused(version.error());
+    if (!version) return bench_fail(command, version.error());
     const auto comparison = bench::compare_wal(
         {.directory = options.common.directory,
-         .engine = engine_named(options.engine),
-         .only = style_named(options.appends),
+         .engine =
+             choice_named(options.engine, {Engine::inline_sync, Engine::ring_sync, Engine::pwrite}),
+         .only = choice_named(
+             options.appends, {AppendStyle::callback, AppendStyle::blocking, AppendStyle::loop}),
          .writers = static_cast<std::uint32_t>(parse_u64(options.writers).value_or(0)),
          .pairs = options.pairs,
          .scale = options.scale,
@@ -111,18 +90,15 @@ int run(const WalBenchOptions& options, std::span<const std::string> words) {
          .stores = options.stores,
          .after_row = show_progress,
          .after_store = show_store});
-    if (!comparison) return refused(comparison.error());
+    if (!comparison) return bench_fail(command, comparison.error());
     std::vector<std::string> typed{"bench"};
     typed.insert(typed.end(), words.begin(), words.end());
     std::vector<gates::GateRecord> records{bench::wal_record(
         *comparison, *version,
-        {.directory = options.common.directory,
-         .run = started.finish("wal", typed, options.common.seed_value),
+        {.run = started.finish("wal", typed, options.common.seed_value),
          .parameters = {{"pairs", options.pairs}, {"scale", options.scale}}})};
-    const int code = bench_exit_code(records);
-    const int printed = bench_conclude(
+    return bench_conclude(
         command, options.common, std::move(records), bench::wal_text(*comparison), started);
-    return printed != 0 ? printed : code;
 }
 
 } // namespace
