@@ -44,10 +44,6 @@ int flushed(std::string_view program, int exit_code) {
     return exit_code == 0 ? exit_output : exit_code;
 }
 
-std::string base_name(std::string_view path) {
-    return std::string(path.substr(path.find_last_of('/') + 1));
-}
-
 const Command* find(std::span<const Command> commands, std::string_view name) {
     const auto at = std::ranges::find(commands, name, &Command::name);
     return at == commands.end() ? nullptr : &*at;
@@ -95,7 +91,7 @@ int run_help(std::span<const std::string> words, const Program& program) {
 
 int dispatch(std::span<const std::string> argv, const Program& program) {
     if (!argv.empty()) {
-        const std::string called = base_name(argv.front());
+        const std::string called = argv.front().substr(argv.front().find_last_of('/') + 1);
         const auto link = std::ranges::find(program.commands, called, &Command::link);
         if (!called.empty() && link != program.commands.end()) return link->run(argv.subspan(1));
         argv = argv.subspan(1);

@@ -39,12 +39,6 @@ std::string printable_sequence(std::string_view sequence) {
     return out;
 }
 
-std::string_view without_dashes(std::string_view word) noexcept {
-    while (!word.empty() && word.front() == '-')
-        word.remove_prefix(1);
-    return word;
-}
-
 std::optional<std::string_view>
 only_completion(std::string_view word, std::span<const std::string_view> candidates) {
     std::optional<std::string_view> found;
@@ -100,7 +94,7 @@ std::string shown(std::string_view word) {
 
 std::optional<std::string_view>
 nearest(std::string_view word, std::span<const std::string_view> candidates) {
-    word = without_dashes(word);
+    word.remove_prefix(std::min(word.find_first_not_of('-'), word.size()));
     if (word.empty() || word.size() > compared_bytes_max) return std::nullopt;
     std::optional<std::string_view> best;
     std::size_t best_distance = std::max<std::size_t>(1, word.size() / 3) + 1;

@@ -91,6 +91,10 @@ struct CheckFlags {
     }
 };
 
+Error check_refusal(std::string why) {
+    return Error{Errc::invalid_argument, 0, std::move(why)};
+}
+
 /// Unlike read_text_file(), this accepts a pipe.
 Result<std::string> load_history_text(const std::string& path) {
     constexpr std::size_t size_max = std::size_t{2} << 30U;
@@ -103,7 +107,7 @@ Result<std::string> load_history_text(const std::string& path) {
         return Error::from_errno(cause, "open " + path);
     }
     if (S_ISDIR(status.st_mode))
-        return Error{Errc::invalid_argument, 0, path + " is a directory; name its history.edn"};
+        return check_refusal(path + " is a directory; name its history.edn");
     if (static_cast<std::size_t>(status.st_size) > size_max) return too_large;
     std::string text;
     text.reserve(static_cast<std::size_t>(status.st_size));
@@ -123,19 +127,15 @@ signed_check_flag(std::string_view flag, const std::string& text) {
     if (text.empty()) return std::optional<std::int64_t>{};
     std::int64_t number = 0;
     const auto parsed = std::from_chars(text.data(), text.data() + text.size(), number);
-    if (parsed.ec != std::errc{} || parsed.ptr != text.data() + text.size()) {
-        return Error{
-            Errc::invalid_argument, 0, format_text("--{}: {} is not an integer", flag, text)};
-    }
+    if (parsed.ec != std::errc{} || parsed.ptr != text.data() + text.size())
+        return check_refusal(format_text("--{}: {} is not an integer", flag, text));
     return std::optional(number);
 }
 
 Result<history::WorkloadOptions>
 workload_check_options(const CheckFlags& flags, std::string_view model) {
-    if (flags.nil_reads != "absent" || flags.failed_cas != "auto") {
-        return Error{
-            Errc::invalid_argument, 0, "--nil-reads and --failed-cas apply only to registers"};
-    }
+    if (flags.nil_reads != "absent" || flags.failed_cas != "auto")
+        return check_refusal("--nil-reads and --failed-cas apply only to registers");
     history::WorkloadOptions options{
         .consistency = consistency::level_from(flags.consistency),
         .order = flags.read_options().order,
@@ -144,9 +144,8 @@ workload_check_options(const CheckFlags& flags, std::string_view model) {
         .steps_max = 8 * flags.max_states, // a step is much cheaper than a state
         .outline = !flags.reports.html.empty()};
     if (!flags.consistency.empty() && !options.consistency) {
-        return Error{
-            Errc::invalid_argument, 0,
-            format_text("--consistency: {} {}", flags.consistency, consistency::unknown_level())};
+        return check_refusal(
+            format_text("--consistency: {} {}", flags.consistency, consistency::unknown_level()));
     }
     PROMTACT_TRY_ASSIGN(options.total, signed_check_flag("total", flags.total));
     if (flags.initial != "nil" || model != "rw-register") {
@@ -166,21 +165,24 @@ std::string shared_verdict(std::string_view word) {
     return std::string(word == "violation" ? "fail" : word);
 }
 
+/// Prints the text, or with --json what history::write_json() makes of the `results`.
+void print_checked(
+    const CheckFlags& flags, const std::string& name, const std::string& text,
+    const auto&... results) {
+    JsonWriter json;
+    json.field("schema", "promtact.check/1");
+    json.field("file", name);
+    if (flags.json) history::write_json(json, results...);
+    std::fputs((flags.json ? json.finish() : text).c_str(), stdout);
+}
+
 Result<Conclusion> check_workload_file(
     const CheckFlags& flags, std::string text, const std::string& name, std::string_view model) {
     PROMTACT_TRY_ASSIGN(
         const history::WorkloadOptions options, workload_check_options(flags, model));
     PROMTACT_TRY_ASSIGN(
         const auto checked, history::check_workload(std::move(text), name, model, options));
-    if (flags.json) {
-        JsonWriter json;
-        json.field("schema", "promtact.check/1");
-        json.field("file", name);
-        history::write_json(json, checked);
-        std::fputs(json.finish().c_str(), stdout);
-    } else {
-        std::fputs(checked.text.c_str(), stdout);
-    }
+    print_checked(flags, name, checked.text, checked);
     const history::Run run{.title = name, .faults = checked.faults};
     return Conclusion{
         .verdict = shared_verdict(to_string(checked.report.verdict)),
@@ -192,9 +194,7 @@ Result<Conclusion> check_workload_file(
 Result<Conclusion> check_history_file(const CheckFlags& flags, const std::string& name) {
     const std::string& path = flags.files.front();
     const auto timeout = parse_duration(flags.timeout);
-    if (!timeout) {
-        return Error{Errc::invalid_argument, 0, "--duration: " + timeout.error().context};
-    }
+    if (!timeout) return check_refusal("--duration: " + timeout.error().context);
     PROMTACT_TRY_ASSIGN(std::string text, load_history_text(path));
     std::string_view model = flags.model;
     if (model == "auto") model = history::detect_workload(text);
@@ -203,13 +203,11 @@ Result<Conclusion> check_history_file(const CheckFlags& flags, const std::string
     PROMTACT_TRY_ASSIGN(
         auto file, history::read_history(std::move(text), name, flags.read_options()));
     if (file.history.model == history::Model::mutex && file.history.initial)
-        return Error{Errc::invalid_argument, 0, "--initial does not apply: a mutex starts free"};
+        return check_refusal("--initial does not apply: a mutex starts free");
     if (!flags.consistency.empty() || !flags.allow.empty() || !flags.total.empty()) {
-        return Error{
-            Errc::invalid_argument, 0,
-            format_text(
-                "--consistency, --allow and --total do not apply to the model {}",
-                to_string(file.history.model))};
+        return check_refusal(format_text(
+            "--consistency, --allow and --total do not apply to the model {}",
+            to_string(file.history.model)));
     }
 
     const MonotonicClock clock;
@@ -222,15 +220,7 @@ Result<Conclusion> check_history_file(const CheckFlags& flags, const std::string
         .give_up = expired};
     PROMTACT_TRY_ASSIGN(const history::Analysis analysis, history::decide_file(file, limits));
     const std::string summary = history::to_text(file.history, analysis);
-    if (flags.json) {
-        JsonWriter json;
-        json.field("schema", "promtact.check/1");
-        json.field("file", name);
-        history::write_json(json, file.history, analysis);
-        std::fputs(json.finish().c_str(), stdout);
-    } else {
-        std::fputs(summary.c_str(), stdout);
-    }
+    print_checked(flags, name, summary, file.history, analysis);
     const history::Run run{.title = name, .faults = file.faults};
     return Conclusion{
         .verdict = shared_verdict(to_string(analysis.verdict)),
@@ -247,7 +237,7 @@ Result<int> check_and_report(const CheckFlags& flags) {
     const Result<void> claimed =
         claim_reports(reports, {.suite = "promtact.check", .name = name}, {.read = {path}});
     if (std::error_code unknown; std::filesystem::equivalent(path, reports.html, unknown))
-        return Error{Errc::invalid_argument, 0, "--html would overwrite the history " + path};
+        return check_refusal("--html would overwrite the history " + path);
     PROMTACT_TRY(claimed);
     const MonotonicClock clock;
     const auto start = clock.now();

@@ -6,6 +6,7 @@
 #include <promtact/base/text/format.hpp>
 #include <promtact/base/text/json_writer.hpp>
 #include <promtact/cli/command.hpp>
+#include <promtact/cli/fail.hpp>
 #include <promtact/cli/flags.hpp>
 
 #include "platform.hpp"
@@ -54,18 +55,10 @@ int run_version(std::span<const std::string> arguments) {
     flags.flag("json", json, "print one JSON object");
     flags.footer(version_footer);
     if (const auto exit = flags.parse(arguments)) return *exit;
-    if (json && only_version) {
-        std::fputs("promtact version: give --json or --short, not both\n", stderr);
-        return 2;
-    }
+    if (json && only_version) return fail("version", "give --json or --short, not both", 2);
     const BuildInfo& build = build_info();
-    if (json) {
-        std::fputs(as_json(build).c_str(), stdout);
-    } else if (only_version) {
-        std::fputs(format_text("{}\n", build.version).c_str(), stdout);
-    } else {
-        std::fputs(as_text(build).c_str(), stdout);
-    }
+    const std::string text = json ? as_json(build) : as_text(build);
+    std::fputs((only_version ? format_text("{}\n", build.version) : text).c_str(), stdout);
     return 0;
 }
 

@@ -7,6 +7,7 @@
 #include <promtact/base/bytes.hpp>
 #include <promtact/base/crc32c.hpp>
 #include <promtact/base/json_reader.hpp>
+#include <promtact/base/text.hpp>
 #include <promtact/base/text/format.hpp>
 #include <promtact/base/text/user_text.hpp>
 #include <promtact/wal/export.hpp>
@@ -15,16 +16,7 @@ namespace promtact::wal {
 namespace {
 
 bool parse_uuid(std::string_view text, LogUuid& out) noexcept {
-    if (text.size() != 2 * out.size()) return false;
-    for (std::size_t i = 0; i < text.size(); ++i) {
-        const char c = text[i];
-        const bool digit = c >= '0' && c <= '9';
-        if (!digit && !(c >= 'a' && c <= 'f')) return false;
-        const auto value = static_cast<unsigned>(digit ? c - '0' : c - 'a' + 10);
-        out[i / 2] = i % 2 == 0 ? static_cast<std::byte>(value << 4U)
-                                : out[i / 2] | static_cast<std::byte>(value);
-    }
-    return true;
+    return text.find_first_of("ABCDEF") == text.npos && strings::from_hex(text, out);
 }
 
 /// One that no log reaches is refused before anybody counts with it.

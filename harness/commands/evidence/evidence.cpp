@@ -4,11 +4,10 @@
 // promtact evidence: documents from accepted results, and the check that they agree.
 #include <cstdio>
 #include <filesystem>
-#include <optional>
 #include <string>
-#include <system_error>
 #include <vector>
 
+#include <promtact/base/counted.hpp>
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/os/list_directory.hpp>
 #include <promtact/base/os/read_file.hpp>
@@ -50,43 +49,6 @@ exit codes:
   2   bad flag, or no results/ below --root
 )";
 
-struct EvidenceOptions {
-    std::string root = ".";
-    std::string replace{};
-};
-
-// Parses and checks; the exit code when there is nothing to do.
-std::optional<int> parse(
-    std::string_view verb, std::string_view summary, std::span<const std::string> arguments,
-    EvidenceOptions& options) {
-    FlagSet flags("promtact evidence " + std::string(verb), summary);
-    flags.text("root=DIR", options.root, "the tree that holds results/");
-    if (verb == "accept") {
-        flags.text(
-            "replace=HOST", options.replace,
-            "delete this host's evidence in favour of the machine that was measured last");
-    }
-    flags.footer(
-        "examples:\n  promtact evidence " + std::string(verb) + "\n  promtact evidence " +
-        std::string(verb) + R"( --root ../tree
-
-exit codes:
-  0   done; check: documents and results agree
-  1   a problem, named on stderr
-  2   bad flag, or no tree with results
-)");
-    if (const std::optional<int> code = flags.parse(arguments); code.has_value()) return code;
-    // What is there but cannot be read is said by who reads it.
-    if (file_kind(fs::path(options.root) / "results/accepted.json") != FileKind::absent)
-        return std::nullopt;
-    std::fprintf(
-        stderr,
-        "promtact evidence %.*s: %s/results/accepted.json is not there: name the tree with "
-        "-root\n",
-        static_cast<int>(verb.size()), verb.data(), options.root.c_str());
-    return 2;
-}
-
 void print_findings(const gates::Findings& findings) {
     for (const std::string& note : findings.notes)
         std::fprintf(stderr, "note: %s\n", note.c_str());
@@ -94,21 +56,21 @@ void print_findings(const gates::Findings& findings) {
         std::fprintf(stderr, "%s\n", problem.c_str());
 }
 
-int render_documents(const EvidenceOptions& options) {
-    GitHistory history{fs::path(options.root)};
+int render_documents(const fs::path& root) {
+    GitHistory history{root};
     gates::Findings findings;
     const gates::Evidence evidence =
-        gates::load_evidence(options.root, gates::catalog(), history, findings);
+        gates::load_evidence(root, gates::catalog(), history, findings);
     print_findings(findings);
     if (!findings.problems.empty()) return fail("evidence", "nothing was written", 1);
     std::vector<gates::Document> documents = gates::render_evidence(evidence, gates::catalog());
-    const auto readme = read_text_file(fs::path(options.root) / "README.md", readme_bytes_max);
+    const auto readme = read_text_file(root / "README.md", readme_bytes_max);
     if (readme) {
         auto text = gates::render_readme(evidence, *readme);
         if (!text) return fail("evidence", text.error().context + "; nothing was written", 1);
         documents.push_back({"README.md", std::move(*text)});
     }
-    const auto changed = gates::write_documents(options.root, documents);
+    const auto changed = gates::write_documents(root, documents);
     if (!changed) return fail("evidence", describe(changed.error()), 1);
     for (const fs::path& path : *changed)
         std::printf("%s\n", path.c_str());
@@ -116,40 +78,45 @@ int render_documents(const EvidenceOptions& options) {
     return 0;
 }
 
-int render_command(std::span<const std::string> arguments) {
-    EvidenceOptions options;
-    const auto code = parse("render", "Writes the generated documents.", arguments, options);
-    return code.has_value() ? *code : render_documents(options);
-}
-
-int accept_command(std::span<const std::string> arguments) {
-    EvidenceOptions options;
-    const auto code = parse(
-        "accept", "Accepts new campaigns, deletes superseded ones and writes the documents.",
-        arguments, options);
-    if (code.has_value()) return *code;
-    GitHistory history{fs::path(options.root)};
-    const gates::Findings findings =
-        gates::accept_campaigns(options.root, history, options.replace);
-    print_findings(findings);
-    if (!findings.problems.empty()) return fail("evidence", "no document was written", 1);
-    return render_documents(options);
-}
-
-int check_command(std::span<const std::string> arguments) {
-    EvidenceOptions options;
-    const auto code = parse("check", "Checks documents against results.", arguments, options);
-    if (code.has_value()) return *code;
-    GitHistory history{fs::path(options.root)};
-    const gates::Findings findings = gates::check_evidence(options.root, gates::catalog(), history);
-    print_findings(findings);
-    if (!findings.problems.empty()) {
-        return fail(
-            "evidence",
-            std::to_string(findings.problems.size()) +
-                (findings.problems.size() == 1 ? " problem" : " problems"),
-            1);
+int run_tree_verb(
+    const std::string& verb, std::string_view summary, std::span<const std::string> words) {
+    std::string root = ".";
+    std::string replace;
+    FlagSet flags("promtact evidence " + verb, summary);
+    flags.text("root=DIR", root, "the tree that holds results/");
+    if (verb == "accept") {
+        flags.text(
+            "replace=HOST", replace,
+            "delete this host's evidence in favour of the machine that was measured last");
     }
+    flags.footer(
+        "examples:\n  promtact evidence " + verb + "\n  promtact evidence " + verb +
+        R"( --root ../tree
+
+exit codes:
+  0   done; check: documents and results agree
+  1   a problem, named on stderr
+  2   bad flag, or no tree with results
+)");
+    if (const auto exit = flags.parse(words.subspan(1))) return *exit;
+    // What is there but cannot be read is said by who reads it.
+    if (file_kind(fs::path(root) / "results/accepted.json") == FileKind::absent) {
+        return fail(
+            "evidence " + verb,
+            root + "/results/accepted.json is not there: name the tree with -root", 2);
+    }
+    if (verb == "render") return render_documents(root);
+    GitHistory history{fs::path(root)};
+    const gates::Findings findings = verb == "accept"
+                                         ? gates::accept_campaigns(root, history, replace)
+                                         : gates::check_evidence(root, gates::catalog(), history);
+    print_findings(findings);
+    if (verb == "accept") {
+        return findings.problems.empty() ? render_documents(root)
+                                         : fail("evidence", "no document was written", 1);
+    }
+    if (!findings.problems.empty())
+        return fail("evidence", strings::counted(findings.problems.size(), "problem"), 1);
     std::printf("evidence agrees with the results\n");
     return 0;
 }
@@ -158,10 +125,16 @@ int check_command(std::span<const std::string> arguments) {
 
 int run_evidence(std::span<const std::string> arguments) {
     const std::string first = arguments.empty() ? "" : arguments.front();
-    if (first == "render") return render_command(arguments.subspan(1));
-    if (first == "accept") return accept_command(arguments.subspan(1));
+    if (first == "render")
+        return run_tree_verb(first, "Writes the generated documents.", arguments);
+    if (first == "accept") {
+        return run_tree_verb(
+            first, "Accepts new campaigns, deletes superseded ones and writes the documents.",
+            arguments);
+    }
     if (first == "run") return evidence_run_command(arguments);
-    if (first == "check") return check_command(arguments.subspan(1));
+    if (first == "check")
+        return run_tree_verb(first, "Checks documents against results.", arguments);
     const bool help = first == "help" || first == "-h" || first == "-help" || first == "--help";
     if (!help && !first.empty())
         std::fprintf(stderr, "promtact evidence: unknown verb %s\n\n", shown(first).c_str());

@@ -88,11 +88,9 @@ Result<gates::Measurement> measurement_of(std::string_view line) {
 std::string summary_line(const std::vector<std::string>& lines, const gates::GateRecord& record) {
     if (lines.empty()) return "no output";
     if (lines.back().starts_with("[  PASSED  ]") && !record.measurements.empty()) {
-        std::vector<std::string> parts;
-        parts.reserve(record.measurements.size());
-        for (const gates::Measurement& measurement : record.measurements)
-            parts.push_back(measurement.name + ": " + gates::measurement_text(measurement));
-        return strings::joined(parts);
+        return strings::joined(record.measurements, ", ", [](const gates::Measurement& one) {
+            return one.name + ": " + gates::measurement_text(one);
+        });
     }
     const auto totals = std::find_if(lines.rbegin(), lines.rend(), [](const std::string& line) {
         return line.find("% tests passed") != std::string::npos;

@@ -35,18 +35,11 @@ usage:
   promtact wal export <directory>            writes the records as JSON Lines
   promtact wal import <directory>            creates a log from an export
   promtact wal migrate <file> <directory>    converts a file in an older format
-)";
+)"
 #ifdef PROMTACT_KERNEL
-constexpr std::string_view usage_bench =
-    R"(  promtact wal bench [flags]                 compares appends with a bare program and fio
-)";
-#else
-constexpr std::string_view usage_bench = "";
+    "  promtact wal bench [flags]                 compares appends with a bare program and fio\n"
 #endif
-constexpr std::string_view usage_end =
-    R"(
-`promtact wal <verb> -h` lists the flags. A log that a program has open is reported busy.
-)";
+    "\n`promtact wal <verb> -h` lists the flags. A log that a program has open is reported busy.\n";
 
 struct WalVerb {
     std::string_view name{};
@@ -153,16 +146,12 @@ wal::TextSink wal_stdout() {
 int run_wal(std::span<const std::string> arguments) {
     watch_file_size_limit();
     const std::string first = arguments.empty() ? "" : arguments.front();
-    const auto* verb = std::find_if(wal_verbs.begin(), wal_verbs.end(), [&](const WalVerb& each) {
-        return each.name == first;
-    });
+    const auto* verb = std::ranges::find(wal_verbs, first, &WalVerb::name);
     if (verb != wal_verbs.end()) return verb->run(arguments.subspan(1));
     const bool help = first == "-h" || first == "-help" || first == "--help" || first == "help";
     if (!help && !first.empty())
         std::fprintf(stderr, "promtact wal: unknown verb \"%s\"\n", first.c_str());
-    std::string text(wal_usage);
-    text.append(usage_bench).append(usage_end).append(wal_exits);
-    std::fputs(text.c_str(), help ? stdout : stderr);
+    std::fputs(std::string(wal_usage).append(wal_exits).c_str(), help ? stdout : stderr);
     return help ? 0 : 2;
 }
 

@@ -10,6 +10,7 @@
 #include <promtact/base/bytes.hpp>
 #include <promtact/base/os/list_directory.hpp>
 #include <promtact/base/text.hpp>
+#include <promtact/base/text/format.hpp>
 #include <promtact/base/text/json_writer.hpp>
 #include <promtact/cli/flags.hpp>
 #include <promtact/wal/fill.hpp>
@@ -58,17 +59,13 @@ Result<void> create(const std::string& path, const wal::LogOptions& options) {
     return made;
 }
 
-void show(const std::string& path, const wal::LogOptions& options, bool json) {
+std::string created_text(const std::string& path, const wal::LogOptions& options, bool json) {
     const std::string uuid = strings::hex(options.uuid);
     const char* const layout = options.layout == wal::Layout::fixed ? "fixed" : "variable";
     if (!json) {
-        std::printf(
-            "made      %s\nuuid      %s\nlayout    %s\nsegments  %llu bytes each\nfirst     LSN "
-            "%llu\n",
-            path.c_str(), uuid.c_str(), layout,
-            static_cast<unsigned long long>(options.segment_bytes),
-            static_cast<unsigned long long>(options.first_lsn));
-        return;
+        return format_text(
+            "made      {}\nuuid      {}\nlayout    {}\nsegments  {} bytes each\nfirst     LSN {}\n",
+            path, uuid, layout, options.segment_bytes, options.first_lsn);
     }
     JsonWriter out;
     out.field("schema", "promtact.wal-create/1");
@@ -77,7 +74,7 @@ void show(const std::string& path, const wal::LogOptions& options, bool json) {
     out.field("layout", layout);
     out.field("segment_bytes", options.segment_bytes);
     out.field("first_lsn", options.first_lsn);
-    std::fputs(out.finish().c_str(), stdout);
+    return out.finish();
 }
 
 } // namespace
@@ -113,7 +110,7 @@ int wal_create(std::span<const std::string> words) {
     const auto made = create(paths.front(), options);
     if (!made)
         return wal_fail("create", made.error(), {.directory = paths.front(), .changes = true});
-    show(paths.front(), options, json);
+    std::fputs(created_text(paths.front(), options, json).c_str(), stdout);
     return 0;
 }
 

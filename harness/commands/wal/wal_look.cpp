@@ -208,13 +208,9 @@ Result<int> dump(const Common& common, const wal::DumpOptions& options, std::uin
     }
     PROMTACT_TRY_ASSIGN(const ScanReport report, wal::dump_log(*log.storage, options, sink));
     const Explanation words = explain_at(report, common.paths.front());
-    const bool good = report.verdict == Verdict::ok || report.verdict == Verdict::prefix;
-    if (!good) {
-        std::fputs(
-            ("promtact wal dump: " + words.verdict + ": " + words.why +
-             (words.code == Errc::denied ? "; " + words.helps : "") + "\n")
-                .c_str(),
-            stderr);
+    if (report.verdict != Verdict::ok && report.verdict != Verdict::prefix) {
+        const std::string why = words.why + (words.code == Errc::denied ? "; " + words.helps : "");
+        std::fprintf(stderr, "promtact wal dump: %s: %s\n", words.verdict.c_str(), why.c_str());
     }
     return exit_of(report);
 }

@@ -13,6 +13,8 @@
 #include <promtact/base/bytes.hpp>
 #include <promtact/base/os/kill_point.hpp>
 #include <promtact/base/os/sys.hpp>
+#include <promtact/base/text/format.hpp>
+#include <promtact/cli/fail.hpp>
 #include <promtact/cli/flags.hpp>
 #include <promtact/wal/migrate.hpp>
 
@@ -149,26 +151,20 @@ int wal_export(std::span<const std::string> words) {
         const Error error = Error::from_errno(errno, "write to standard output");
         return wal_fail("export", error);
     }
-    std::fprintf(
-        stderr, "promtact wal export: %llu records, LSN %llu to %llu; unread %s%llu\n",
-        static_cast<unsigned long long>(tally->records),
-        static_cast<unsigned long long>(tally->first_lsn),
-        static_cast<unsigned long long>(tally->next_lsn - 1), tally->end_unknown ? "at least " : "",
-        static_cast<unsigned long long>(tally->unread));
+    const auto say = [](const std::string& text) { complain("wal export", text); };
+    say(format_text(
+        "{} records, LSN {} to {}; unread {}{}", tally->records, tally->first_lsn,
+        tally->next_lsn - 1, tally->end_unknown ? "at least " : "", tally->unread));
     if (tally->end_unknown) {
-        std::fprintf(
-            stderr,
-            "promtact wal export: the end of the log is unknown; acknowledged records from LSN "
-            "%llu on may be missing\n",
-            static_cast<unsigned long long>(tally->next_lsn));
+        say(format_text(
+            "the end of the log is unknown; acknowledged records from LSN {} on may be missing",
+            tally->next_lsn));
     }
     if (tally->conflicts > 0) {
-        std::fprintf(
-            stderr,
-            "promtact wal export: %llu frames conflict with the rest of the log, as after two "
-            "concurrent writers; records may be missing from the export (see `promtact wal dump "
-            "-segment`)\n",
-            static_cast<unsigned long long>(tally->conflicts));
+        say(format_text(
+            "{} frames conflict with the rest of the log, as after two concurrent writers; records "
+            "may be missing from the export (see `promtact wal dump -segment`)",
+            tally->conflicts));
     }
     const bool complete = tally->unread == 0 && tally->conflicts == 0 && !tally->end_unknown;
     return complete ? 0 : wal_exit(Errc::corrupt);
@@ -199,11 +195,10 @@ int wal_import(std::span<const std::string> words) {
         if (error.code == Errc::no_space) error.context = paths.front() + ": " + error.context;
         return wal_fail("import", error);
     }
-    std::printf(
-        "%llu records, next LSN %llu, %llu void for gaps\n",
-        static_cast<unsigned long long>(taken.records()),
-        static_cast<unsigned long long>(taken.next_lsn()),
-        static_cast<unsigned long long>(taken.lost()));
+    print_lines(
+        stdout, format_text(
+                    "{} records, next LSN {}, {} void for gaps", taken.records(), taken.next_lsn(),
+                    taken.lost()));
     return 0;
 }
 
@@ -232,11 +227,10 @@ int wal_migrate(std::span<const std::string> words) {
         making->abandon();
         return wal_fail("migrate", done.error());
     }
-    std::printf(
-        "%llu records of %llu bytes; the old file's tail is %s\n",
-        static_cast<unsigned long long>(done->records),
-        static_cast<unsigned long long>(done->file_bytes),
-        std::string(to_string(done->tail)).c_str());
+    print_lines(
+        stdout, format_text(
+                    "{} records of {} bytes; the old file's tail is {}", done->records,
+                    done->file_bytes, to_string(done->tail)));
     return 0;
 }
 

@@ -18,13 +18,6 @@ constexpr std::string_view repair_footer =
 again with the same flag. If other damage remains, the next plan is printed and the exit code is 7.
 )";
 
-/// What is shown of a plan: where it was made, and how far it was carried out.
-struct Shown {
-    const std::string& directory;
-    bool json = false;
-    bool done = false;
-};
-
 wal::Explanation explain_for_repair(const wal::RepairPlan& plan, const std::string& directory) {
     wal::Explanation words = wal::explain_plan(plan);
     const std::string place = wal::place_of(plan.report);
@@ -68,13 +61,12 @@ std::string as_text(const wal::RepairPlan& plan, const wal::Explanation& words, 
     return text + "flag      " + wal::repair_flags(plan.report, plan.which, plan.lost_first) + "\n";
 }
 
-int show(const wal::RepairPlan& plan, const Shown& shown) {
-    const wal::Explanation words = explain_for_repair(plan, shown.directory);
-    const std::string text =
-        shown.json ? as_json(plan, words, shown.done) : as_text(plan, words, shown.done);
+int show(const wal::RepairPlan& plan, const std::string& directory, bool json, bool done) {
+    const wal::Explanation words = explain_for_repair(plan, directory);
+    const std::string text = json ? as_json(plan, words, done) : as_text(plan, words, done);
     std::fputs(text.c_str(), stdout);
     const bool refused = plan.report.verdict == wal::Verdict::refuse;
-    if (!shown.done && refused) return wal_exit(words.code);
+    if (!done && refused) return wal_exit(words.code);
     return plan.report.verdict == wal::Verdict::fresh ? 1 : 0;
 }
 
@@ -85,12 +77,12 @@ Result<int> run(const std::string& path, const wal::RepairConsent& consent, bool
         PROMTACT_TRY_ASSIGN(const WalDirectory log, open_wal_to_look(path));
         PROMTACT_TRY_ASSIGN(
             const wal::RepairPlan plan, wal::plan_repair(*log.storage, consent.strict));
-        return show(plan, {.directory = path, .json = json});
+        return show(plan, path, json, /*done=*/false);
     }
     PROMTACT_TRY_ASSIGN(const WalDirectory log, open_wal_to_change(path));
     PROMTACT_TRY_ASSIGN(const wal::RepairPlan plan, wal::plan_repair(*log.storage, consent.strict));
     PROMTACT_TRY(wal::repair(*log.storage, plan, consent));
-    const int exit = show(plan, {.directory = path, .json = json, .done = true});
+    const int exit = show(plan, path, json, /*done=*/true);
     if (plan.which == wal::RepairCase::none) return exit;
     // A scan stops at the first fault, which may have hidden another.
     PROMTACT_TRY_ASSIGN(const wal::RepairPlan next, wal::plan_repair(*log.storage, consent.strict));
