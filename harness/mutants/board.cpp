@@ -3,6 +3,7 @@
 #include "board.hpp"
 
 #include <algorithm>
+#include <cstdio>
 #include <map>
 
 #include <promtact/base/build_info.hpp>
@@ -25,17 +26,8 @@ bool is_of(const gates::Score& score, unsigned number) {
 void note_missing(std::vector<gates::Score>& scores) {
     for (unsigned number = 0; number <= all().size(); ++number) {
         if (number > 0 && !all()[number - 1].absent.empty()) continue;
-        const bool there =
-            std::any_of(scores.begin(), scores.end(), [number](const gates::Score& score) {
-                return is_of(score, number);
-            });
-        if (there) continue;
-        gates::Score missing{
-            .mutant = std::string(name_of(number)),
-            .commit = std::string(build_info().commit),
-            .dirty = build_info().dirty};
-        if (number > 0) missing.digest = all()[number - 1].digest;
-        scores.push_back(std::move(missing));
+        const auto is_its_row = [number](const gates::Score& row) { return is_of(row, number); };
+        if (std::ranges::none_of(scores, is_its_row)) scores.push_back(blank_score(number));
     }
 }
 
@@ -97,7 +89,7 @@ std::string line_of(const gates::Score& score) {
         alone.empty() ? "" : format_text(", alone: {}", alone));
 }
 
-std::string shortcomings(const std::vector<gates::Score>& scores, std::uint64_t percent) {
+int check_scores(const std::vector<gates::Score>& scores, std::uint64_t percent) {
     std::map<unsigned, bool> killed;
     for (const gates::Score& score : scores) {
         const auto number = number_of(score.mutant);
@@ -113,11 +105,15 @@ std::string shortcomings(const std::vector<gates::Score>& scores, std::uint64_t 
         if (!dead && mutant.hard)
             text += format_text("{} is marked hard and survived\n", mutant.name);
     }
-    if (found * 100 < killed.size() * percent) {
-        text +=
-            format_text("{} of {} were killed, {} % are required\n", found, killed.size(), percent);
+    const bool enough = found * 100 >= killed.size() * percent;
+    const bool passed = enough && text.empty();
+    if (passed || !enough) {
+        text += format_text(
+            "{} of {} {}were killed, {} % are required\n", found, killed.size(),
+            passed ? "mutants " : "", percent);
     }
-    return text;
+    std::fputs(text.c_str(), stdout);
+    return passed ? 0 : 1;
 }
 
 } // namespace promtact::raft_mutants

@@ -47,11 +47,9 @@ class Board {
 std::string line_of(const gates::Score& score);
 /// From 0, as in name_of(); nothing for one that is in the catalogue no more.
 std::optional<unsigned> number_of(std::string_view name);
-/// What is missing: that part of them found, the hard ones all, nothing in the correct one. Empty
-/// when it is enough.
-inline constexpr std::uint64_t killed_percent = 98;
-std::string
-shortcomings(const std::vector<gates::Score>& scores, std::uint64_t percent = killed_percent);
+/// Prints a tally or what is missing, and returns the exit code. It is 0 if `percent` of the
+/// mutants and all hard ones were killed, and unmodified Raft passed.
+int check_scores(const std::vector<gates::Score>& scores, std::uint64_t percent = 98);
 
 /// The command; its exit code.
 int run_score(std::span<const std::string> arguments);

@@ -21,7 +21,6 @@
 #include "board.hpp"
 #include "mutants.hpp"
 #include "protocols.hpp"
-#include "witnesses.hpp"
 
 namespace promtact::raft_mutants {
 namespace {
@@ -98,22 +97,6 @@ int interrupted(const Flags& flags, const std::filesystem::path& out, std::size_
     return exit_interrupted();
 }
 
-/// scores: of what was looked for; percent of them are to be found.
-int judge(const std::vector<gates::Score>& scores, std::uint64_t percent = killed_percent) {
-    const std::string missing = shortcomings(scores, percent);
-    std::set<std::string> tried;
-    std::set<std::string> killed;
-    for (const gates::Score& score : scores) {
-        if (number_of(score.mutant).value_or(0) == 0) continue; // unmodified Raft
-        tried.insert(score.mutant);
-        if (score.killed) killed.insert(score.mutant);
-    }
-    const std::string tally = format_text(
-        "{} of {} mutants were killed, {} % are required\n", killed.size(), tried.size(), percent);
-    std::fputs((missing.empty() ? tally : missing).c_str(), stdout);
-    return missing.empty() ? 0 : 1;
-}
-
 Result<std::vector<Scenario>> load_all(const std::string& folder) {
     std::set<std::filesystem::path> paths;
     std::error_code failed;
@@ -157,7 +140,7 @@ Result<std::vector<sim::StrategyKind>> parse_strategies(const std::string& text)
 /// naming what is not in the catalogue
 Result<std::vector<unsigned>> chosen_ones(const Flags& flags) {
     std::vector<unsigned> numbers;
-    const bool with_control = flags.only.empty();
+    if (flags.only.empty()) numbers.push_back(0);
     for (unsigned number = 1; number <= all().size(); ++number) {
         const bool wanted =
             flags.only.empty() || std::ranges::count(flags.only, all()[number - 1].name) > 0;
@@ -171,7 +154,6 @@ Result<std::vector<unsigned>> chosen_ones(const Flags& flags) {
             return Error{Errc::invalid_argument, 0, name + ": " + std::string(found->absent)};
         }
     }
-    if (with_control) numbers.insert(numbers.begin(), 0);
     return numbers;
 }
 
@@ -308,9 +290,9 @@ int run_score(std::span<const std::string> arguments) {
         again ? look_again(flags, *options) : look_for_all(flags, *options, *numbers, *out);
     if (!scores) return harness::fail("mutants", describe(scores.error()), 2);
     if (InterruptGuard::seen()) return interrupted(flags, *out, scores->size());
-    if (again) return judge(*scores, 90); // one in ten may stay hidden
+    if (again) return check_scores(*scores, 90); // one in ten may stay hidden
     if (flags.only.empty()) print_absent();
-    return judge(*scores);
+    return check_scores(*scores);
 }
 
 } // namespace promtact::raft_mutants

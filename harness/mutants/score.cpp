@@ -32,24 +32,21 @@ std::chrono::nanoseconds spent(int who) {
     };
     return of(used.ru_utime) + of(used.ru_stime);
 }
-std::uint64_t made_small(
+
+/// The weight of the shrunk case. It runs in a process of its own, which a mutant may end; there is
+/// no weight then.
+Result<std::optional<std::uint64_t>> shrunk_weight(
     const sim::Protocol& protocol, const Scenario& scenario, const sim::StrategyOptions& strategy,
     std::uint64_t seed, std::uint64_t runs) {
-    const sim::Case run = sim::plan(strategy, scenario, protocol, seed);
-    const auto begin = std::chrono::steady_clock::now();
-    sim::ShrinkOptions options{.runs_max = runs};
-    options.give_up = [begin](unsigned percent) {
-        return InterruptGuard::seen() ||
-               std::chrono::steady_clock::now() - begin > shrink_time * percent / 100;
-    };
-    return sim::shrink(protocol, run, options).after.weight();
-}
-
-/// The same in a process of its own, which a mistake may end; nothing then.
-template <class... Arguments>
-Result<std::optional<std::uint64_t>> made_small_apart(const Arguments&... arguments) {
     const auto work = [&](const sim::Tell& tell) {
-        tell(std::to_string(made_small(arguments...)));
+        const sim::Case run = sim::plan(strategy, scenario, protocol, seed);
+        const auto begin = std::chrono::steady_clock::now();
+        sim::ShrinkOptions options{.runs_max = runs};
+        options.give_up = [begin](unsigned percent) {
+            return InterruptGuard::seen() ||
+                   std::chrono::steady_clock::now() - begin > shrink_time * percent / 100;
+        };
+        tell(std::to_string(sim::shrink(protocol, run, options).after.weight()));
     };
     PROMTACT_TRY_ASSIGN(const sim::Apart child, sim::apart(work, InterruptGuard::seen));
     const Result<std::uint64_t> weight = parse_u64(child.told);
@@ -78,16 +75,20 @@ std::string_view name_of(unsigned number) {
     return number == 0 ? correct : all()[number - 1].name;
 }
 
+gates::Score blank_score(unsigned number) {
+    return {
+        .mutant = std::string(name_of(number)),
+        .digest = std::string(number == 0 ? std::string_view() : all()[number - 1].digest),
+        .commit = std::string(build_info().commit),
+        .dirty = build_info().dirty};
+}
+
 Result<gates::Score>
 look_for(unsigned number, sim::StrategyKind strategy, const ScoreOptions& options) {
     const sim::Protocol wrong = protocol(number);
-    gates::Score score{
-        .mutant = std::string(name_of(number)),
-        .digest = std::string(number == 0 ? std::string_view() : all()[number - 1].digest),
-        .strategy = std::string(sim::to_string(strategy)),
-        .limit_ns = static_cast<std::uint64_t>(options.limit.count()),
-        .commit = std::string(build_info().commit),
-        .dirty = build_info().dirty};
+    gates::Score score = blank_score(number);
+    score.strategy = sim::to_string(strategy);
+    score.limit_ns = static_cast<std::uint64_t>(options.limit.count());
     const auto begin = spent();
     const auto used = [begin] { return spent() - begin; };
     const auto note_time = [&] { score.processor_ns = static_cast<std::uint64_t>(used().count()); };
@@ -130,7 +131,7 @@ look_for(unsigned number, sim::StrategyKind strategy, const ScoreOptions& option
             if (options.shrink_runs > 0 && !failure.ended_process && failure.case_text.empty()) {
                 PROMTACT_TRY_ASSIGN(
                     score.small,
-                    made_small_apart(
+                    shrunk_weight(
                         wrong, scenario, sweeping.strategy, failure.seed, options.shrink_runs));
             }
             return score;

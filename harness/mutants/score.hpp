@@ -37,9 +37,14 @@ inline constexpr std::uint32_t seed_seconds = 20; // a run that takes longer nev
 std::chrono::nanoseconds spent();
 /// As the catalogue calls it; "correct" for 0.
 std::string_view name_of(unsigned number);
+/// The row of a mutant that has not been run yet.
+gates::Score blank_score(unsigned number);
 
 /// One mistake (from 1; 0: none), looked for in one way. Errors: of fork(2) and the like
 Result<gates::Score>
 look_for(unsigned number, sim::StrategyKind strategy, const ScoreOptions& options);
+/// Fills in `runs` and `seen` of a score from look_for() that killed its mutant. Failing runs go on
+/// to their end, and every property that they violate is counted. Errors: as look_for()
+Result<void> hear_witnesses(unsigned number, const ScoreOptions& options, gates::Score& score);
 
 } // namespace promtact::raft_mutants

@@ -6,6 +6,7 @@
 
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/os/read_file.hpp>
+#include <promtact/base/text/format.hpp>
 
 #include "pages_internal.hpp"
 
@@ -22,10 +23,8 @@ class ScoreCheck {
   public:
     ScoreCheck(const fs::path& root, const std::vector<HostScores>& boards, Findings& findings)
         : root_(root), findings_(findings) {
-        for (const HostScores& board : boards) {
-            for (const Score& score : board.scores)
-                scores_.push_back(&score);
-        }
+        for (const HostScores& board : boards)
+            scores_.append_range(board.scores);
     }
 
     void mutants(std::string_view catalogue) {
@@ -34,18 +33,14 @@ class ScoreCheck {
         for (const ListedMutant& mutant : listed) {
             if (mutant.absent) continue;
             known.insert(mutant.name);
-            const bool scored = has([&mutant](const Score& score) {
-                return score.mutant == mutant.name && score.digest == mutant.digest;
-            });
-            if (scored) continue;
+            if (is_scored(mutant, scores_)) continue;
             pending_ = true;
-            findings_.notes.push_back(
-                std::string(catalogue_file) + ": " + mutant.name + " is not yet rerun" +
-                std::string(scoreboard_remedy));
+            findings_.notes.push_back(format_text(
+                "{}: {} is not yet rerun{}", catalogue_file, mutant.name, scoreboard_remedy));
         }
-        for (const Score* score : scores_) {
-            if (!known.contains(score->mutant)) {
-                say(catalogue_file, score->mutant + " has a score but is not in the catalogue",
+        for (const Score& score : scores_) {
+            if (!known.contains(score.mutant)) {
+                say(catalogue_file, score.mutant + " has a score but is not in the catalogue",
                     true);
             }
         }
@@ -53,23 +48,20 @@ class ScoreCheck {
 
     /// Mistakes of an interrupted board; what the rest lacks is no finding yet.
     [[nodiscard]] bool is_unfinished() const {
-        std::size_t missing = 0;
-        for (const Score* score : scores_)
-            missing += score->limit_ns == 0 ? 1 : 0;
+        const auto missing = std::ranges::count(scores_, std::uint64_t{0}, &Score::limit_ns);
         if (missing == 0) return false;
-        findings_.notes.push_back(
-            std::string(scoreboard_file) + ": " + std::to_string(missing) +
-            " mutants are not yet run, so the oracles are not checked" +
-            std::string(scoreboard_remedy));
+        findings_.notes.push_back(format_text(
+            "{}: {} mutants are not yet run, so the oracles are not checked{}", scoreboard_file,
+            missing, scoreboard_remedy));
         return true;
     }
 
     void control() {
-        const auto is_control = [](const Score& one) { return one.mutant == scoreboard_control; };
-        if (!has(is_control)) say(scoreboard_file, "unmodified Raft was not tried", true);
-        for (const Score* score : scores_) {
-            if (is_control(*score) && score->killed)
-                say(scoreboard_file, "unmodified Raft breaks \"" + score->property + "\"");
+        if (!std::ranges::contains(scores_, scoreboard_control, &Score::mutant))
+            say(scoreboard_file, "unmodified Raft was not tried", true);
+        for (const Score& score : scores_) {
+            if (score.mutant == scoreboard_control && score.killed)
+                say(scoreboard_file, "unmodified Raft breaks \"" + score.property + "\"");
         }
     }
 
@@ -77,8 +69,8 @@ class ScoreCheck {
     void oracles(std::span<const std::string_view> all) {
         const std::map<std::string, std::string> shared = read_shared();
         std::map<std::string_view, std::string_view> alone;
-        for (const Score* score : scores_)
-            if (score->killed) alone.emplace(alone_in(*score), score->mutant);
+        for (const Score& score : scores_)
+            if (score.killed) alone.emplace(alone_in(score), score.mutant);
         for (const std::string_view oracle : all) {
             const std::string name = "\"" + std::string(oracle) + "\"";
             const bool excused = shared.contains(std::string(oracle));
@@ -101,30 +93,24 @@ class ScoreCheck {
 
     void origin(History& history) {
         std::set<std::string_view> seen;
-        for (const Score* score : scores_) {
-            if (score->dirty || score->commit == "unknown") {
-                say(scoreboard_file, score->mutant + " comes from a tree with uncommitted changes",
+        for (const Score& score : scores_) {
+            if (score.dirty || score.commit == "unknown") {
+                say(scoreboard_file, score.mutant + " comes from a tree with uncommitted changes",
                     true);
             } else if (
-                seen.insert(score->commit).second &&
-                history.ancestry(score->commit) == Ancestry::stranger) {
-                findings_.notes.push_back(
-                    std::string(scoreboard_file) + ": commit " + score->commit +
-                    " is not an ancestor of this tree");
+                seen.insert(score.commit).second &&
+                history.ancestry(score.commit) == Ancestry::stranger) {
+                findings_.notes.push_back(format_text(
+                    "{}: commit {} is not an ancestor of this tree", scoreboard_file,
+                    score.commit));
             }
         }
     }
 
   private:
-    template <class Fn>
-    [[nodiscard]] bool has(Fn fits) const {
-        return std::any_of(
-            scores_.begin(), scores_.end(), [&fits](const Score* one) { return fits(*one); });
-    }
     void say(std::string_view file, const std::string& what, bool again = false) {
         findings_.problems.push_back(
-            std::string(file) + ": " + what +
-            (again ? std::string(scoreboard_remedy) : std::string()));
+            format_text("{}: {}{}", file, what, again ? scoreboard_remedy : ""));
     }
     /// Lines "sentence: reason".
     std::map<std::string, std::string> read_shared() {
@@ -149,7 +135,7 @@ class ScoreCheck {
 
     const fs::path& root_;
     Findings& findings_;
-    std::vector<const Score*> scores_{};
+    std::vector<Score> scores_{};
     bool pending_ = false;
 };
 
@@ -174,10 +160,9 @@ Findings check_scoreboards(
             board.page.string() + ": differs from the scores: run `make evidence`");
     }
     if (std::ranges::all_of(*boards, [](const HostScores& one) { return one.scores.empty(); })) {
-        findings.notes.push_back(
-            std::string(scoreboard_file) +
-            ": no host has one yet, so mutants and oracles are not checked" +
-            std::string(scoreboard_remedy));
+        findings.notes.push_back(format_text(
+            "{}: no host has one yet, so mutants and oracles are not checked{}", scoreboard_file,
+            scoreboard_remedy));
         return findings;
     }
     ScoreCheck check(root, *boards, findings);

@@ -32,16 +32,13 @@ std::string summary(const std::vector<Score>& scores) {
         }
         found[score.mutant] = found[score.mutant] || score.killed;
     }
-    std::uint64_t killed = 0;
     std::set<std::string> alive;
-    for (const auto& [mutant, dead] : found) {
-        killed += dead ? 1 : 0;
+    for (const auto& [mutant, dead] : found)
         if (!dead) alive.emplace(mutant);
-    }
     for (const Score& score : scores)
         if (alive.contains(score.mutant)) least = std::min(least, score.limit_ns);
     std::string text =
-        std::to_string(killed) + " of " + std::to_string(found.size()) + " mutants were killed.";
+        format_text("{} of {} mutants were killed.", found.size() - alive.size(), found.size());
     if (!alive.empty()) {
         text += " Survived at least " + duration_text(least) +
                 " of CPU time each: " + strings::joined(alive) + ".";
@@ -93,12 +90,8 @@ std::string oracle_rows(const std::vector<Score>& scores) {
 
 std::string pending_mutants(std::string_view catalogue, const std::vector<Score>& scores) {
     std::vector<std::string> pending;
-    for (const ListedMutant& mutant : listed_mutants(catalogue)) {
-        const bool scored = std::ranges::any_of(scores, [&](const Score& score) {
-            return score.mutant == mutant.name && score.digest == mutant.digest;
-        });
-        if (!scored && !mutant.absent) pending.push_back(mutant.name);
-    }
+    for (const ListedMutant& mutant : listed_mutants(catalogue))
+        if (!mutant.absent && !is_scored(mutant, scores)) pending.push_back(mutant.name);
     return pending.empty() ? "none" : markdown_escaped(strings::joined(pending));
 }
 
@@ -113,6 +106,12 @@ scores_page(std::string_view host, const std::vector<Score>& scores, std::string
 }
 
 } // namespace
+
+bool is_scored(const ListedMutant& mutant, const std::vector<Score>& scores) {
+    return std::ranges::any_of(scores, [&](const Score& score) {
+        return score.mutant == mutant.name && score.digest == mutant.digest;
+    });
+}
 
 Result<std::vector<HostScores>> load_boards(const std::filesystem::path& root) {
     // check_scoreboards() reports a catalogue that cannot be read.

@@ -22,6 +22,9 @@ struct HostScores {
     std::string text{}; // what the page should hold; empty for a host without scores
 };
 
+/// Whether one of the scores is of the mutant as the catalogue has it now.
+bool is_scored(const ListedMutant& mutant, const std::vector<Score>& scores);
+
 /// One for each folder of results/hosts. Errors: those of load_scores()
 Result<std::vector<HostScores>> load_boards(const std::filesystem::path& root);
 
