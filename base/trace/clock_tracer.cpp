@@ -29,7 +29,6 @@
 #include <promtact/trace/clock_tracer.hpp>
 #include <promtact/trace/shared_tracer.hpp>
 
-#include "forked_tracer_internal.hpp"
 #include "kernel_timeouts_internal.hpp"
 #include "thread_states_internal.hpp"
 #include "unshifted_time_internal.hpp"
@@ -453,15 +452,6 @@ trace::SeccompFilter all_clock_rules() {
     trace_timeouts(filter);
     trace_unshifted_time(filter);
     return filter;
-}
-
-void serve_clock_calls(TracedClock& clock) {
-    std::atomic<std::int64_t> unused = 0;
-    serve_clock_calls(clock, unused);
-}
-
-void serve_clock_calls(TracedClock& clock, std::atomic<std::int64_t>& followed_ns) {
-    serve_traced_calls(clock, followed_ns, true, nullptr);
 }
 
 void serve_traced_calls(

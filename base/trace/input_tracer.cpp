@@ -18,9 +18,9 @@
 
 #include <promtact/base/os/read_file.hpp>
 #include <promtact/trace/file_inputs.hpp>
+#include <promtact/trace/shared_tracer.hpp>
 #include <promtact/trace/system_calls.hpp>
 
-#include "forked_tracer_internal.hpp"
 #include "unshifted_time_internal.hpp"
 
 namespace promtact::process {

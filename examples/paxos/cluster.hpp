@@ -104,7 +104,6 @@ class AtMostOneChosen final : public promtact::engine::Invariant {
     explicit AtMostOneChosen(const Cluster& cluster) : cluster_(cluster) {}
     [[nodiscard]] std::string_view name() const override { return "at most one value is chosen"; }
     std::optional<promtact::engine::Broken> check() override;
-    [[nodiscard]] std::optional<Value> chosen() const noexcept { return chosen_; }
 
   private:
     const Cluster& cluster_;

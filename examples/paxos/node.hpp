@@ -65,7 +65,6 @@ class Node {
 
     std::vector<Message>& outbox() noexcept { return outbox_; }
 
-    [[nodiscard]] NodeId id() const noexcept { return id_; }
     [[nodiscard]] std::optional<Value> chosen() const noexcept { return chosen_; }
     [[nodiscard]] Ballot promised() const noexcept { return promised_; }
     [[nodiscard]] Ballot accepted() const noexcept { return accepted_ballot_; }

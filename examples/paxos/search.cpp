@@ -12,22 +12,17 @@ namespace {
 
 /// Whether a quorum accepted the value in the ballot.
 bool is_chosen(const Cluster& cluster, const Acceptance& wanted) {
+    const auto is_wanted = [&](const Acceptance& one) {
+        return one.ballot == wanted.ballot && one.value == wanted.value;
+    };
     std::uint32_t voters = 0;
-    for (const NodeId id : cluster.nodes()) {
-        const std::vector<Acceptance>& history = cluster.at(id).acceptances();
-        voters += std::any_of(
-                      history.begin(), history.end(),
-                      [&](const Acceptance& one) {
-                          return one.ballot == wanted.ballot && one.value == wanted.value;
-                      })
-                      ? 1
-                      : 0;
-    }
+    for (const NodeId id : cluster.nodes())
+        if (std::ranges::any_of(cluster.at(id).acceptances(), is_wanted)) ++voters;
     return voters >= cluster.quorum();
 }
 
-} // namespace
-
+/// P1: acceptances of a quorum in one ballot name at most one value, and what a proposer announces
+/// is that one.
 std::optional<Broken> two_values(const Cluster& cluster) {
     std::optional<Value> chosen;
     for (const NodeId id : cluster.nodes()) {
@@ -53,6 +48,7 @@ std::optional<Broken> two_values(const Cluster& cluster) {
     return std::nullopt;
 }
 
+/// P2: nothing is accepted below what was accepted before.
 std::optional<Broken> accepted_below(const Cluster& cluster) {
     for (const NodeId id : cluster.nodes()) {
         const std::vector<Acceptance>& history = cluster.at(id).acceptances();
@@ -68,6 +64,7 @@ std::optional<Broken> accepted_below(const Cluster& cluster) {
     return std::nullopt;
 }
 
+/// P2: no action makes a promise smaller, not even a crash.
 std::optional<Broken> promise_fell(const Cluster& before, const Cluster& after) {
     for (const NodeId id : after.nodes()) {
         const Ballot was = before.at(id).promised();
@@ -81,6 +78,7 @@ std::optional<Broken> promise_fell(const Cluster& before, const Cluster& after) 
     return std::nullopt;
 }
 
+/// P3: no node begins a ballot twice.
 std::optional<Broken> ballot_twice(const Cluster& cluster) {
     for (const NodeId id : cluster.nodes()) {
         const std::vector<Ballot>& begun = cluster.at(id).ballots();
@@ -96,6 +94,7 @@ std::optional<Broken> ballot_twice(const Cluster& cluster) {
     return std::nullopt;
 }
 
+/// P2: no action makes a node forget what it accepted, not even a crash.
 std::optional<Broken> acceptance_fell(const Cluster& before, const Cluster& after) {
     for (const NodeId id : after.nodes()) {
         if (after.at(id).accepted() >= before.at(id).accepted()) continue;
@@ -107,6 +106,7 @@ std::optional<Broken> acceptance_fell(const Cluster& before, const Cluster& afte
     return std::nullopt;
 }
 
+/// P4: only what a client asked for is accepted.
 std::optional<Broken> invented(const Cluster& cluster) {
     for (const NodeId id : cluster.nodes()) {
         for (const Acceptance& one : cluster.at(id).acceptances()) {
@@ -119,6 +119,8 @@ std::optional<Broken> invented(const Cluster& cluster) {
     }
     return std::nullopt;
 }
+
+} // namespace
 
 void prepare_search(promtact::engine::Explorer<Cluster>& explorer) {
     explorer.watch("at most one value is chosen", two_values);

@@ -34,9 +34,9 @@ struct TracedClock {
     std::atomic<std::uint32_t> stepping = 0; // a futex, which the tracer clears
     std::atomic<std::uint64_t> step_stops = 0;
 
-    /// Under serve_clock_calls(), a change of the offset has left a timer at its old deadline.
+    /// Under serve_traced_calls(), a change of the offset has left a timer at its old deadline.
     std::atomic<bool> timer_missed = false;
-    /// Under serve_clock_calls(), the tracer calls this while a thread is stopped for a signal.
+    /// Under serve_traced_calls(), the tracer calls this while a thread is stopped for a signal.
     void (*before_signal)(int thread) = nullptr;
     /// As `may_wait`, but a new process alone does not count.
     std::atomic<bool> waits_or_threads = false;
@@ -46,16 +46,10 @@ struct TracedClock {
 int attach_clock_tracer(int pid);
 /// The filter that this process installs once it is traced. It stops only the wall clock.
 trace::SeccompProgram wall_clock_filter();
-/// Answers the calls of what this thread traces, until the last of it has exited.
-void serve_clock_calls(TracedClock& clock);
-/// The same. After a change of the offset, the tracer moves the wall-clock deadlines of waits and
-/// timers, and then stores the offset in `followed_ns`. It notices the change at the next call, or
-/// when a signal handler without SA_RESTART runs on its thread.
-void serve_clock_calls(TracedClock& clock, std::atomic<std::int64_t>& followed_ns);
 
 /// The rules for all clocks and timeouts. Clocks of CPU time then count the tracer's.
 trace::SeccompFilter all_clock_rules();
-/// All of the above for Options::before_exec, with all clocks and without privileges. The started
+/// Starts a tracer from Options::before_exec, with all clocks and without privileges. The started
 /// Process becomes the tracer, and the program its child. The tracer exits with the program's
 /// status, and kills the program on SIGTERM. It also shifts `rdtsc`, and refuses io_uring.
 /// Requires: the clock is in shared memory, and the caller of Process::start() has no other threads

@@ -22,9 +22,15 @@ class TracerGuest {
     virtual void before_wait() = 0;
 };
 
-/// serve_clock_calls() with a guest, which may be null. Unless `shifts` is set, programs keep the
-/// vDSO, and must not have installed wall_clock_filter().
+/// Answers the calls of what this thread traces, until the last of it has exited. After a change of
+/// the offset, the tracer moves the wall-clock deadlines of waits and timers, and then stores the
+/// offset in `followed_ns`. It notices the change at the next call, or when a signal handler
+/// without SA_RESTART runs on its thread. The guest may be null. Unless `shifts` is set, programs
+/// keep the vDSO, and must not have installed wall_clock_filter().
 void serve_traced_calls(
     TracedClock& clock, std::atomic<std::int64_t>& followed_ns, bool shifts, TracerGuest* guest);
+/// fork_under_clock_tracer() with a guest, which may be null. The tracer process has a copy of it.
+int fork_under_shared_tracer(
+    TracedClock& clock, TracerGuest* guest, const trace::SeccompProgram& filter);
 
 } // namespace promtact::process
