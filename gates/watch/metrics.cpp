@@ -42,12 +42,17 @@ std::string metrics_text(const Ledger& ledger, const Gauges& gauges) {
     const auto family = [&](const char* suffix, Type type, const char* help) {
         out.family(std::string("promtact_watch_") + suffix, type, help);
     };
+    const auto counter = [&](const char* suffix, const char* help, std::uint64_t count) {
+        family(suffix, Type::counter, help);
+        out.sample(std::to_string(count));
+    };
+    const Circumstances& known = gauges.known;
+    const bool traced = known.not_traced.empty();
     family("traced", Type::gauge, "1 if syncs are traced, 0 if stalls are only estimated.");
-    out.sample(gauges.traced ? "1" : "0");
-    family(
-        "untimed_calls_total", Type::counter,
-        "Requests that could not be timed, and lost records.");
-    out.sample(std::to_string(gauges.untimed_calls));
+    out.sample(traced ? "1" : "0");
+    counter(
+        "untimed_calls_total", "Requests that could not be timed, and lost records.",
+        gauges.untimed_calls);
     family("unfinished_seconds", Type::gauge, "Age of the oldest stall in progress.");
     out.sample(strings::exact_seconds(gauges.unfinished_ns));
     family("stalls_total", Type::counter, "Stalls, by their largest wait.");
@@ -59,14 +64,13 @@ std::string metrics_text(const Ledger& ledger, const Gauges& gauges) {
         out.sample(strings::exact_seconds(stalled[wait]), {{"wait", info(wait).id}});
     write_hang_metrics(out, ledger, gauges.hang_ns);
     family("server_up", Type::gauge, "0 while the server has no process.");
-    out.sample(gauges.up ? "1" : "0");
-    family("restarts_total", Type::counter, "Starts of the server after the watch began.");
-    out.sample(std::to_string(gauges.restarts));
+    out.sample(known.ended ? "0" : "1");
+    counter("restarts_total", "Starts of the server after the watch began.", known.restarts);
     family("blind_seconds_total", Type::counter, "Time in which the watch itself did not run.");
-    out.sample(strings::exact_seconds(gauges.blind_ns));
+    out.sample(strings::exact_seconds(known.blind_ns));
     const ProbeTotals* probe = gauges.probe;
     if (probe != nullptr) write_probe_metrics(out, *probe, gauges.outage_ns);
-    if (!gauges.traced) return out.text();
+    if (!traced) return out.text();
     family(
         "outages_total", Type::counter,
         "The probe's outages and hangs, or else stalls that were too long.");
@@ -74,14 +78,11 @@ std::string metrics_text(const Ledger& ledger, const Gauges& gauges) {
         const auto count = probe != nullptr ? probe->by_wait[wait] : ledger.groups[wait].outages;
         out.sample(std::to_string(count), {{"wait", info(wait).id}});
     }
-    family("slow_calls_total", Type::counter, "Stalls that are syncs, writes or pauses.");
-    out.sample(std::to_string(ledger.slow_calls));
-    family("crashes_total", Type::counter, "Processes of the server that crashed or were killed.");
-    out.sample(std::to_string(gauges.crashes));
-    family(
-        "failed_calls_total", Type::counter,
-        "Calls that failed because of the storage or a limit.");
-    out.sample(std::to_string(gauges.failed_calls));
+    counter("slow_calls_total", "Stalls that are syncs, writes or pauses.", ledger.slow_calls);
+    counter("crashes_total", "Processes of the server that crashed or were killed.", known.crashes);
+    counter(
+        "failed_calls_total", "Calls that failed because of the storage or a limit.",
+        known.failed_calls);
     family("sync_duration_seconds", Type::histogram, "Duration of each sync.");
     for (const Call call : sync_calls) {
         const SyncTimes& times = ledger.of(call);

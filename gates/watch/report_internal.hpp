@@ -53,14 +53,9 @@ std::string summary_page(const Watched& watched);
 
 /// What a scrape shows beside the ledger.
 struct Gauges {
-    bool traced = false;
+    const Circumstances& known;
     std::uint64_t untimed_calls = 0;
     std::uint64_t unfinished_ns = 0;
-    std::uint64_t failed_calls = 0;
-    bool up = true;
-    std::uint64_t crashes = 0;
-    std::uint64_t restarts = 0;
-    std::uint64_t blind_ns = 0;
     const ProbeTotals* probe = nullptr;
     std::uint64_t outage_ns = 0;
     Split hang_ns{}; // of the longest hangs in progress

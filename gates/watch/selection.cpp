@@ -19,6 +19,10 @@
 namespace promtact::gates::stalls {
 namespace {
 
+Error bad_selection(const std::string& flag, const std::string& value, const std::string& why) {
+    return {Errc::invalid_argument, 0, flag + ": " + harness::printable(value) + " " + why};
+}
+
 // All is 0 for a process that has ended.
 TaskStat stat_of(std::uint32_t pid) {
     return read_task_stat(proc_folder(pid)).value_or({});
@@ -146,16 +150,12 @@ Result<std::string> cgroup_of_unit(std::string unit) {
                 return group.string();
         }
     }
-    if (const auto instances = running_instances(unit); !instances.empty()) {
-        return Error{
-            Errc::invalid_argument, 0,
-            "--unit: " + harness::printable(unit) +
-                " has no process; name a running instance: " + strings::joined(instances)};
-    }
-    return Error{
-        Errc::invalid_argument, 0,
-        "--unit: " + harness::printable(unit) +
-            " is not running; `systemctl status` lists those that are"};
+    const auto instances = running_instances(unit);
+    return bad_selection(
+        "--unit", unit,
+        instances.empty()
+            ? "is not running; `systemctl status` lists those that are"
+            : "has no process; name a running instance: " + strings::joined(instances));
 }
 
 Result<std::string> cgroup_named(const std::string& name) {
@@ -164,10 +164,7 @@ Result<std::string> cgroup_named(const std::string& name) {
         const std::string directory = top + (name.starts_with('/') ? "" : "/") + name;
         if (is_cgroup(directory)) return directory;
     }
-    return Error{
-        Errc::invalid_argument, 0,
-        "--cgroup: " + harness::printable(name) +
-            " is no cgroup; give its directory below /sys/fs/cgroup"};
+    return bad_selection("--cgroup", name, "is no cgroup; give its directory below /sys/fs/cgroup");
 }
 
 } // namespace
@@ -178,10 +175,8 @@ Result<DiskUser> find_process(std::uint32_t pid) {
     const auto field = [&](const char* key) { return line_value(status, key, ':').value_or(""); };
     if (status.empty() || (field("State").starts_with('Z') && field("Threads") == "1"))
         return Error{Errc::not_found, 0, "--pid: process " + number};
-    if (field("Tgid") != number) {
-        return Error{
-            Errc::invalid_argument, 0, "--pid: " + number + " is a thread of " + field("Tgid")};
-    }
+    if (field("Tgid") != number)
+        return bad_selection("--pid", number, "is a thread of " + field("Tgid"));
     return DiskUser{.command = harness::printable(field("Name")), .pid = pid};
 }
 
@@ -246,12 +241,8 @@ Result<Selection> select_server(const WatchOptions& options) {
     PROMTACT_TRY_ASSIGN(
         chosen.cgroup, by_unit ? cgroup_of_unit(options.unit) : cgroup_named(options.cgroup));
     const std::optional<DiskUser> oldest = oldest_of(chosen.processes());
-    if (!oldest) {
-        return Error{
-            Errc::invalid_argument, 0,
-            (by_unit ? "--unit: " : "--cgroup: ") + harness::printable(chosen.cgroup) +
-                " has no process"};
-    }
+    if (!oldest)
+        return bad_selection(by_unit ? "--unit" : "--cgroup", chosen.cgroup, "has no process");
     chosen.main = *oldest;
     return chosen;
 }

@@ -79,7 +79,9 @@ class Watch {
         peer::Time due = peer::now();
         while (!options_.interrupted() && (end_ns == 0 || known.watched_ns < end_ns)) {
             metrics.serve(due, [this] { return scrape(); });
-            note_delay(peer::now() - due);
+            // In a pause of the whole machine, the threads of an idle server seem to stay idle.
+            if (const std::chrono::nanoseconds late = peer::now() - due; late > poll_interval)
+                observer_.overslept(static_cast<std::uint64_t>(late.count()));
             due = peer::now() + poll_interval;
             if (!follow() || prober_.lost()) break;
             if (mistyped_) return *mistyped_;
@@ -231,12 +233,6 @@ class Watch {
         observer_.keep_only(members);
     }
 
-    // In a pause of the whole machine, the threads of an idle server seem to stay idle.
-    void note_delay(std::chrono::nanoseconds late) {
-        if (late <= poll_interval) return;
-        observer_.overslept(static_cast<std::uint64_t>(late.count()));
-    }
-
     // By kind; empty where there is nothing to say.
     [[nodiscard]] std::array<std::string, 4> untimed_paths() const {
         const auto missed = observer_.missed();
@@ -300,14 +296,9 @@ class Watch {
         }
         return metrics_text(
             observer_.ledger(),
-            {.traced = observer_.known().not_traced.empty(),
+            {.known = observer_.known(),
              .untimed_calls = missed.lost + missed.requests + outages_.totals().missed,
              .unfinished_ns = observer_.unfinished().value_or(Stall{}).took_ns,
-             .failed_calls = observer_.known().failed_calls,
-             .up = !observer_.known().ended,
-             .crashes = observer_.known().crashes,
-             .restarts = observer_.known().restarts,
-             .blind_ns = observer_.known().blind_ns,
              .probe = probe(),
              .outage_ns = outages_.open_ns(observer_.known().watched_ns),
              .hang_ns = hang_ns});
