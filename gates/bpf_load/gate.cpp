@@ -11,8 +11,11 @@
 #include <chrono>
 #include <thread>
 
+#include <promtact/base/text/format.hpp>
 #include <promtact/ebpf/fault_program.hpp>
 #include <promtact/gates/runner.hpp>
+
+#include "body_internal.hpp"
 
 namespace promtact::gates {
 namespace {
@@ -47,11 +50,6 @@ struct Round {
     ebpf::ProgramFacts tc{};
 };
 
-std::uint64_t load_time_ns(Clock::time_point since) {
-    return static_cast<std::uint64_t>(
-        std::chrono::duration_cast<std::chrono::nanoseconds>(Clock::now() - since).count());
-}
-
 Finding judge_facts(const ebpf::ProgramFacts& facts, std::uint32_t policy_map) {
     if (facts.translated_bytes == 0) return facts.name + " was not loaded";
     if (facts.jited_bytes == 0) return facts.name + " is interpreted: the JIT is off";
@@ -68,12 +66,10 @@ judge_decisions(ebpf::FaultProgram& program, const ebpf::FaultPolicy& policy, Ro
         PROMTACT_TRY_ASSIGN(const ebpf::FrameVerdict xdp, program.run_xdp(frame));
         PROMTACT_TRY_ASSIGN(const ebpf::FrameVerdict tc, program.run_tc(frame));
         round.decided += 2;
-        if (xdp.passed == ebpf::xdp_drops(policy, index)) {
-            return Finding{"XDP disagrees with the model on packet "} + std::to_string(index);
-        }
-        if (tc.passed == ebpf::tc_drops(policy, index)) {
-            return Finding{"TC disagrees with the model on packet "} + std::to_string(index);
-        }
+        if (xdp.passed == ebpf::xdp_drops(policy, index))
+            return format_text("XDP disagrees with the model on packet {}", index);
+        if (tc.passed == ebpf::tc_drops(policy, index))
+            return format_text("TC disagrees with the model on packet {}", index);
     }
     return Finding{};
 }
@@ -83,7 +79,7 @@ Result<Finding> judge_policy(
     Round& round) {
     const auto start = Clock::now();
     PROMTACT_TRY(program.write(policy));
-    round.write_latency.record(load_time_ns(start));
+    round.write_latency.record(ns_since(start));
     context.step("policy written");
     PROMTACT_TRY_ASSIGN(const ebpf::FaultPolicy found, program.read());
     if (found != policy) return Finding{"the policy map reads back another policy"};
@@ -116,7 +112,7 @@ Result<Finding> load_once(const GateContext& context, std::uint64_t number, Roun
         // The verifier's no is this gate's answer no; a missing right is not an answer.
         if (!program && program.error().code == Errc::refused) return program.error().context;
         PROMTACT_TRY_ASSIGN(ebpf::FaultProgram loaded, std::move(program));
-        round.load_latency.record(load_time_ns(start));
+        round.load_latency.record(ns_since(start));
         context.step("loaded");
         round.xdp = loaded.xdp_facts();
         round.tc = loaded.tc_facts();
@@ -138,13 +134,11 @@ Result<Finding> load_once(const GateContext& context, std::uint64_t number, Roun
     return judge_gone(ids);
 }
 
-GateReport report_of(Finding finding, std::uint64_t rounds, Round round) {
-    GateReport report;
-    report.verdict = finding.empty() ? Verdict::pass : Verdict::fail;
-    report.reason = std::move(finding);
-    report.summary = "XDP and TC programs verified and compiled, " + std::to_string(round.decided) +
-                     " decisions equal to the model";
-    if (report.verdict == Verdict::fail) report.summary = report.reason;
+GateReport report_of(const Finding& finding, std::uint64_t rounds, Round round) {
+    GateReport report = report_for(
+        finding, format_text(
+                     "XDP and TC programs verified and compiled, {} decisions equal to the model",
+                     round.decided));
     report.parameters = {
         {"rounds", rounds},
         {"decisions_per_hook", decisions},
@@ -178,12 +172,9 @@ Result<void> bpf_load_preflight(const GateOptions&) {
 
 const GateInfo bpf_load_info{
     .id = "bpf_load",
-    .revision = 1,
     .tier = Tier::network,
-    .gate_class = GateClass::quick,
     .title = "BPF: the fault programs load, JIT-compile and match their model",
     .qualifies = bpf_load_qualified,
-    .requires_gates = {},
     .needs = bpf_load_needs,
     .budget = 20s,
     .establishes =
@@ -202,8 +193,8 @@ Result<GateReport> run_bpf_load(const GateContext& context) {
     const std::uint64_t rounds = context.quick() ? 5 : 50;
     Round round;
     for (std::uint64_t number = 0; number < rounds; ++number) {
-        PROMTACT_TRY_ASSIGN(Finding finding, load_once(context, number, round));
-        if (!finding.empty()) return report_of(std::move(finding), number, std::move(round));
+        PROMTACT_TRY_ASSIGN(const Finding finding, load_once(context, number, round));
+        if (!finding.empty()) return report_of(finding, number, std::move(round));
     }
     return report_of({}, rounds, std::move(round));
 }

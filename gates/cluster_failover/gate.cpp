@@ -2,15 +2,13 @@
 // Copyright the Promtact authors
 #include "cluster_failover/gate.hpp"
 
-#include <deque>
-#include <fstream>
-
+#include <promtact/base/text/format.hpp>
 #include <promtact/cluster/local_cluster.hpp>
 #include <promtact/cluster/writers.hpp>
 #include <promtact/gates/format.hpp>
 #include <promtact/service/backup.hpp>
 
-#include "scalar_internal.hpp"
+#include "body_internal.hpp"
 #include "support/storage/node_storage_internal.hpp"
 
 namespace promtact::gates {
@@ -64,11 +62,6 @@ class FailoverRun {
   private:
     static constexpr std::uint64_t writes_per_step = 30; // by each client
 
-    static Result<void> require(bool holds, std::string otherwise) {
-        if (holds) return {};
-        return Error{Errc::corrupt, 0, std::move(otherwise)};
-    }
-
     // Whether a client retries a committed write depends on timing. This write is always retried.
     Result<void> write_marker() {
         const bool first = marker_.session == 0;
@@ -80,8 +73,7 @@ class FailoverRun {
 
     Result<void> resume(std::chrono::steady_clock::time_point killed, Histogram& outages) {
         PROMTACT_TRY(writers_->advance(1));
-        outages.record(
-            static_cast<std::uint64_t>((std::chrono::steady_clock::now() - killed).count()));
+        outages.record(ns_since(killed));
         PROMTACT_TRY(write_marker());
         return writers_->advance(writes_per_step);
     }
@@ -175,20 +167,10 @@ Result<void> failover_preflight(const GateOptions&) {
     return Error{Errc::unsupported, 0, "the promtact program is not in PATH"};
 }
 
-// The logs are deleted with the scratch directory, so the report quotes their last lines.
 void quote_node_logs(const std::filesystem::path& scratch, GateReport& report) {
-    constexpr std::size_t lines_kept = 10;
-    for (const std::string directory : {"cluster", "copy"}) {
-        for (std::uint64_t id = 1; id <= failover_nodes; ++id) {
-            const std::string name = directory + "/node-" + std::to_string(id) + ".log";
-            std::ifstream log(scratch / name);
-            std::deque<std::string> tail;
-            for (std::string line; std::getline(log, line);) {
-                tail.push_back(name + ": " + line);
-                if (tail.size() > lines_kept) tail.pop_front();
-            }
-            report.notes.insert(report.notes.end(), tail.begin(), tail.end());
-        }
+    for (const char* directory : {"cluster", "copy"}) {
+        for (std::uint64_t id = 1; id <= failover_nodes; ++id)
+            quote_log(scratch, format_text("{}/node-{}.log", directory, id), report);
     }
     std::string& reason = report.reason;
     reason = reason.substr(0, reason.find("; see "));
@@ -242,7 +224,7 @@ Result<GateReport> run_cluster_failover(const GateContext& context) {
             {"nodes", failover_nodes},
             {"clients", failover_clients},
             {"rounds", rounds},
-            {"sample", std::string(to_string(context.options().sample))}}};
+            sample_parameter(context)}};
     if (const Result<void> held = run.run(rounds); !held) {
         report.reason = held.error().context;
         quote_node_logs(storage.directory.path(), report);

@@ -6,8 +6,11 @@
 #include <string>
 #include <unordered_set>
 
+#include <promtact/base/text/format.hpp>
 #include <promtact/crash_harness/crash_harness.hpp>
 #include <promtact/wal/fault_storage.hpp>
+
+#include "body_internal.hpp"
 
 namespace promtact::gates {
 namespace {
@@ -49,21 +52,15 @@ HarnessOptions harness_options(const GateContext& context) {
 struct Sum {
     CrashTally tally{};
     std::unordered_set<std::uint64_t> distinct{}; // over all workloads
-
-    void add(const CrashHarness& harness, const CrashTally& one) {
-        distinct.insert(harness.hashes().begin(), harness.hashes().end());
-        tally += one;
-    }
 };
 
 std::string tally_line(const Workload& workload, const CrashTally& tally) {
-    const auto n = [](std::uint64_t number) { return std::to_string(number); };
-    return workload.name + ": unit " + n(workload.atom_bytes) + " bytes, depth " +
-           n(workload.depth) + ", syncs " + n(workload.syncs) + ", " +
-           (workload.layout == wal::Layout::fixed ? "fixed" : "variable") + "; images " +
-           n(tally.distinct) + ", after a second crash " + n(tally.second) + ", torn " +
-           n(tally.torn) + "; records " + n(tally.records) + ", rotations " + n(tally.rotations) +
-           ", recycled " + n(tally.recycled) + ", released " + n(tally.released);
+    return format_text(
+        "{}: unit {} bytes, depth {}, syncs {}, {}; images {}, after a second crash {}, torn {}; "
+        "records {}, rotations {}, recycled {}, released {}",
+        workload.name, workload.atom_bytes, workload.depth, workload.syncs,
+        workload.layout == wal::Layout::fixed ? "fixed" : "variable", tally.distinct, tally.second,
+        tally.torn, tally.records, tally.rotations, tally.recycled, tally.released);
 }
 
 /// Something the workloads were meant to bring about and did not; empty: nothing.
@@ -79,9 +76,7 @@ std::string vacuous(const Sum& sum, const GateContext& context) {
 }
 
 std::vector<Measurement> measurements_of(const Sum& sum) {
-    const auto count = [](std::string name, std::string method, std::uint64_t value) {
-        return Measurement{std::move(name), "count", std::move(method), Scalar{value}};
-    };
+    const auto count = count_measurement;
     const CrashTally& tally = sum.tally;
     return {
         count("images", "recovered, distinct by a hash of their content", sum.distinct.size()),
@@ -126,7 +121,7 @@ const GateInfo crash_images_info{
 Result<GateReport> run_crash_images(const GateContext& context) {
     Sample sample = sample_of(context);
     const HarnessOptions options = harness_options(context);
-    GateReport report{.verdict = Verdict::pass};
+    GateReport report;
     Sum sum;
     for (std::uint64_t i = 0; i < sample.workloads && sum.tally.failures() == 0; ++i) {
         Workload workload = wal::testing::generated_workload(first_workload + i);
@@ -134,7 +129,8 @@ Result<GateReport> run_crash_images(const GateContext& context) {
         context.step(workload.name);
         CrashHarness harness(workload, options);
         const CrashTally& tally = harness.run();
-        sum.add(harness, tally);
+        sum.distinct.insert(harness.hashes().begin(), harness.hashes().end());
+        sum.tally += tally;
         report.notes.push_back(tally_line(workload, tally));
         if (!context.sabotaged() && context.out_of_time() && vacuous(sum, context).empty())
             sample.workloads = i + 1;
@@ -143,17 +139,14 @@ Result<GateReport> run_crash_images(const GateContext& context) {
     report.parameters = {
         {"workloads", sample.workloads},
         {"images_max_per_workload", sample.images_max},
-        {"sample", std::string(to_string(context.options().sample))}};
+        sample_parameter(context)};
     report.measurements = measurements_of(sum);
     report.reason = sum.tally.failures() > 0 ? sum.tally.first_failure : vacuous(sum, context);
-    if (!report.reason.empty()) {
-        report.verdict = Verdict::fail;
-        return report;
-    }
-    report.summary = std::to_string(sum.distinct.size()) + " crash images of " +
-                     std::to_string(sample.workloads) +
-                     " workloads recovered, none refused, nothing lost";
-    return report;
+    return concluded(
+        std::move(report),
+        format_text(
+            "{} crash images of {} workloads recovered, none refused, nothing lost",
+            sum.distinct.size(), sample.workloads));
 }
 
 } // namespace promtact::gates

@@ -6,9 +6,12 @@
 #include <memory>
 #include <string>
 
+#include <promtact/base/text/format.hpp>
 #include <promtact/sim/protocol.hpp>
 #include <promtact/sim/strategy.hpp>
 #include <promtact/sim/twin.hpp>
+
+#include "body_internal.hpp"
 
 #include <paxos/cluster.hpp>
 
@@ -73,7 +76,7 @@ Result<GateReport> run_determinism_twin(const GateContext& context) {
     const std::uint64_t seeds = context.quick() ? twin_seeds_quick : twin_seeds_full;
     const sim::Protocol protocol = paxos_protocol(context.sabotaged());
     const sim::StrategyOptions strategy{.kind = sim::StrategyKind::swarm, .faults = 4};
-    GateReport report{.verdict = Verdict::pass};
+    GateReport report;
     std::uint64_t runs = 0;
     std::uint64_t events = 0;
     context.step("runs");
@@ -87,20 +90,15 @@ Result<GateReport> run_determinism_twin(const GateContext& context) {
             report.reason = "seed " + std::to_string(seed) + ": " + twins.divergence->text;
     }
     context.step("check the results");
-    report.parameters = {
-        {"seeds", seeds}, {"sample", std::string(to_string(context.options().sample))}};
+    report.parameters = {{"seeds", seeds}, sample_parameter(context)};
     report.measurements = {
         {"runs", "count", "each twice", Scalar{runs}},
         {"events", "count", "compared one by one", Scalar{events}}};
     if (report.reason.empty() && events < runs * 100)
         report.reason = "only " + std::to_string(events) + " events were compared";
-    if (!report.reason.empty()) {
-        report.verdict = Verdict::fail;
-        return report;
-    }
-    report.summary = std::to_string(runs) + " runs repeated, " + std::to_string(events) +
-                     " events: identical traces";
-    return report;
+    return concluded(
+        std::move(report),
+        format_text("{} runs repeated, {} events: identical traces", runs, events));
 }
 
 } // namespace promtact::gates

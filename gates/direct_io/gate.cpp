@@ -12,9 +12,11 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include <promtact/base/text/format.hpp>
 #include <promtact/uring/block_writer.hpp>
 #include <promtact/uring/direct_file.hpp>
 
+#include "body_internal.hpp"
 #include "support/storage/direct_target_internal.hpp"
 #include "support/storage/sync_writer_internal.hpp"
 
@@ -85,18 +87,18 @@ Result<Found> find_alignment(const GateContext& context) {
 
 // Empty when the alignment rules hold.
 std::string alignment_fault(const Found& found) {
-    const auto text = [](std::uint32_t n) { return std::to_string(n); };
     if (found.offset == 0 || found.length == 0 || found.memory == 0)
         return "a 4096-byte aligned direct write was refused";
     if (!found.reported.reported) return {};
-    if (std::max(found.offset, found.length) > found.reported.offset) {
-        return "statx promises offset alignment " + text(found.reported.offset) +
-               ", accepted were only multiples of " + text(std::max(found.offset, found.length));
-    }
-    if (found.memory > found.reported.memory) {
-        return "statx promises memory alignment " + text(found.reported.memory) +
-               ", accepted were only multiples of " + text(found.memory);
-    }
+    const auto broken = [](const char* what, std::uint32_t promised, std::uint32_t accepted) {
+        return format_text(
+            "statx promises {} alignment {}, accepted were only multiples of {}", what, promised,
+            accepted);
+    };
+    const std::uint32_t offset = std::max(found.offset, found.length);
+    if (offset > found.reported.offset) return broken("offset", found.reported.offset, offset);
+    if (found.memory > found.reported.memory)
+        return broken("memory", found.reported.memory, found.memory);
     return {};
 }
 
@@ -139,31 +141,20 @@ void add_parameters(
     const GateContext& context, const ScratchFile& file, const Found& found, GateReport& report) {
     report.parameters = {
         {"block_bytes", std::uint64_t{block_bytes}},
-        {"sample", std::string(to_string(context.options().sample))},
+        sample_parameter(context),
         {"filesystem", uring::filesystem_name(file.fd())}};
-    const auto size = [](const char* name, const char* method, std::uint64_t value) {
-        return Measurement{name, "bytes", method, Scalar{value}};
+    const auto add = [&](const char* name, const char* method, std::uint64_t value) {
+        report.measurements.push_back({name, "bytes", method, Scalar{value}});
     };
     if (found.reported.reported) {
-        report.measurements.push_back(
-            size("offset_alignment_reported", "statx STATX_DIOALIGN", found.reported.offset));
-        report.measurements.push_back(
-            size("memory_alignment_reported", "statx STATX_DIOALIGN", found.reported.memory));
+        add("offset_alignment_reported", "statx STATX_DIOALIGN", found.reported.offset);
+        add("memory_alignment_reported", "statx STATX_DIOALIGN", found.reported.memory);
     } else {
         report.notes.emplace_back("this kernel does not report direct I/O alignment by statx");
     }
-    report.measurements.push_back(
-        size("offset_alignment", "smallest accepted offset", found.offset));
-    report.measurements.push_back(
-        size("length_alignment", "smallest accepted length", found.length));
-    report.measurements.push_back(
-        size("memory_alignment", "smallest accepted address offset", found.memory));
-}
-
-GateReport& fail(GateReport& report, std::string reason) {
-    report.verdict = Verdict::fail;
-    report.reason = std::move(reason);
-    return report;
+    add("offset_alignment", "smallest accepted offset", found.offset);
+    add("length_alignment", "smallest accepted length", found.length);
+    add("memory_alignment", "smallest accepted address offset", found.memory);
 }
 
 } // namespace
@@ -201,28 +192,25 @@ Result<GateReport> run_direct_io(const GateContext& context) {
     PROMTACT_TRY_ASSIGN(
         const auto difference, first_difference(second.get(), 0, blocks, context.options().seed));
     context.step("check the results");
-    GateReport report{.verdict = Verdict::pass};
+    GateReport report;
     add_parameters(context, file, found, report);
     report.parameters.push_back({"blocks", blocks});
     report.measurements.push_back(
         {"cached_pages", "count", "mincore(2) after the writes", Scalar{cached}});
+    report.reason = alignment_fault(found);
     if (difference) {
-        return fail(
-            report, "block " + std::to_string(*difference) +
-                        " reads back differently through a second O_DIRECT descriptor");
-    }
-    if (std::string fault = alignment_fault(found); !fault.empty())
-        return fail(report, std::move(fault));
-    if (cached > 0) {
-        return fail(
-            report, "the page cache holds " + std::to_string(cached) +
-                        " pages of a file written with O_DIRECT only");
+        report.reason = format_text(
+            "block {} reads back differently through a second O_DIRECT descriptor", *difference);
+    } else if (report.reason.empty() && cached > 0) {
+        report.reason = format_text(
+            "the page cache holds {} pages of a file written with O_DIRECT only", cached);
     }
     const std::uint32_t alignment = std::max(found.offset, found.length);
-    report.summary = std::to_string(blocks) + " blocks bypassed the page cache and read back, " +
-                     (alignment == 1 ? "unaligned writes are accepted too"
-                                     : "alignment " + std::to_string(alignment));
-    return report;
+    const std::string accepted = alignment == 1 ? "unaligned writes are accepted too"
+                                                : format_text("alignment {}", alignment);
+    return concluded(
+        std::move(report),
+        format_text("{} blocks bypassed the page cache and read back, {}", blocks, accepted));
 }
 
 } // namespace promtact::gates

@@ -13,10 +13,12 @@
 
 #include <promtact/base/choice.h>
 #include <promtact/base/file_storage.hpp>
+#include <promtact/base/text/format.hpp>
 #include <promtact/uring/direct_file.hpp>
 #include <promtact/wal/log.hpp>
 #include <promtact/wal/scan.hpp>
 
+#include "body_internal.hpp"
 #include "support/storage/direct_target_internal.hpp"
 #include "support/storage/guarded_path_internal.hpp"
 
@@ -78,11 +80,8 @@ Result<Lsn> append_records(const GateContext& context, Log& log, Lsn from, Lsn t
             const Lsn given,
             waits ? log.append_durable(payload, make_tag(seed, lsn))
                   : log.append_for(payload, make_tag(seed, lsn), {}, std::chrono::seconds{10}));
-        if (given != lsn) {
-            return Error{
-                Errc::corrupt, 0,
-                "record " + std::to_string(lsn) + " was given LSN " + std::to_string(given)};
-        }
+        if (given != lsn)
+            return Error{Errc::corrupt, 0, format_text("record {} was given LSN {}", lsn, given)};
         // The control damages the first segment, so that one must be complete.
         if (waits && lsn >= 8 * batch && context.out_of_time()) through = lsn;
     }
@@ -107,12 +106,10 @@ Result<WrittenLog> write_log(const GateContext& context, const std::filesystem::
     context.step("open the log again");
     PROMTACT_TRY_ASSIGN(
         const auto opened, Log::open(path, log_config(wal::LogOptions::Open::existing)));
-    if (opened->last() != half) {
-        return Error{
-            Errc::corrupt, 0,
-            "the log was closed after record " + std::to_string(half) + " and opened again after " +
-                std::to_string(opened->last())};
-    }
+    PROMTACT_TRY(require(
+        opened->last() == half,
+        format_text(
+            "the log was closed after record {} and opened again after {}", half, opened->last())));
     PROMTACT_TRY_ASSIGN(const Lsn last, append_records(context, *opened, half + 1, records));
     return WrittenLog{last, opened->stats().syncs, opened->engine()};
 }
@@ -145,10 +142,8 @@ Result<Replay> replay(const GateContext& context, const std::filesystem::path& p
             const bool same = record.lsn == found.records &&
                               record.tag.type == make_tag(seed, record.lsn).type &&
                               std::ranges::equal(record.payload, make_payload(seed, record.lsn));
-            if (!same && !found.fault) {
-                found.fault =
-                    "record " + std::to_string(found.records) + " is not what was written";
-            }
+            if (!same && !found.fault)
+                found.fault = format_text("record {} is not what was written", found.records);
         }
     };
     wal::LogScan scan(*storage, options);
@@ -183,13 +178,11 @@ const GateInfo direct_wal_info{
               "report a bug"};
 
 Result<GateReport> run_direct_wal(const GateContext& context) {
-    const std::filesystem::path directory = target_directory(context);
     context.step("guard the log's directory");
     PROMTACT_TRY_ASSIGN(
         const GuardedPath log,
         GuardedPath::watch(
-            directory / ("promtact-direct-wal-" + std::to_string(::getpid())),
-            GuardedPath::Kind::directory));
+            target_directory(context) / format_text("promtact-direct-wal-{}", ::getpid())));
     // Asked first, since the log itself would only say that it cannot be created.
     PROMTACT_TRY_ASSIGN(const ScratchFile place, direct_scratch(context));
     Replay found;
@@ -211,7 +204,7 @@ Result<GateReport> run_direct_wal(const GateContext& context) {
         {"records", records},
         {"batch", batch},
         {"segment_bytes", std::uint64_t{segment_blocks * wal::block_bytes}},
-        {"sample", std::string(to_string(context.options().sample))},
+        sample_parameter(context),
         {"filesystem", uring::filesystem_name(place.fd())}};
     report.measurements = {
         {"records_replayed", "count", "records equal to what was written, in order",
@@ -220,9 +213,8 @@ Result<GateReport> run_direct_wal(const GateContext& context) {
         {"syncs", "count", "flushes of the second half", Scalar{written ? written->syncs : 0}}};
     if (found.fault || found.records != records) {
         report.verdict = Verdict::fail;
-        report.reason = found.fault ? *found.fault
-                                    : std::to_string(found.records) + " of " +
-                                          std::to_string(records) + " records came back";
+        report.reason =
+            found.fault.value_or(format_text("{} of {} records came back", found.records, records));
         return report;
     }
     report.summary = std::to_string(records) + " records replayed bit-exact after reopen";

@@ -78,10 +78,7 @@ Result<GateReport> run_durable_write_file(const GateContext& context) {
     target.max_p99 = context.options().max_p99;
     target.kind = "file";
     target.filesystem = stack.mount.filesystem;
-    // The sabotage: no flush, everything else alike.
-    const auto mode =
-        context.sabotaged() ? uring::WriteMode::write_only : uring::WriteMode::separate;
-    PROMTACT_TRY_ASSIGN(GateReport report, run_durable_writes(context, std::move(target), mode));
+    PROMTACT_TRY_ASSIGN(GateReport report, run_durable_writes(context, std::move(target)));
     report.parameters.push_back({"mount_options", stack.mount.options});
     add_anonymous_mount(report, target_directory(context));
     return report;

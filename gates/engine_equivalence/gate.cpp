@@ -4,9 +4,10 @@
 
 #include <string>
 
+#include <promtact/base/text/format.hpp>
 #include <promtact/engine/testing/equivalence.hpp>
 
-#include "scalar_internal.hpp"
+#include "body_internal.hpp"
 
 namespace promtact::gates {
 namespace {
@@ -36,7 +37,7 @@ const GateInfo engine_equivalence_info{
 Result<GateReport> run_engine_equivalence(const GateContext& context) {
     using engine::testing::first_difference;
     const std::uint64_t seeds = context.quick() ? engine_seeds_quick : engine_seeds_full;
-    GateReport report{.verdict = Verdict::pass};
+    GateReport report;
     std::uint64_t runs = 0;
     std::uint64_t delivered = 0;
     for (const engine::testing::Shape& shape : engine::testing::shapes()) {
@@ -51,20 +52,15 @@ Result<GateReport> run_engine_equivalence(const GateContext& context) {
         }
     }
     context.step("check the results");
-    report.parameters = {
-        {"seeds_per_shape", seeds}, {"sample", std::string(to_string(context.options().sample))}};
+    report.parameters = {{"seeds_per_shape", seeds}, sample_parameter(context)};
     report.measurements = {
         count_measurement("runs", "each by both engines", runs),
         count_measurement("delivered", "messages on which they agreed", delivered)};
     if (report.reason.empty() && delivered < runs * 100)
         report.reason = "only " + std::to_string(delivered) + " messages were delivered";
-    if (!report.reason.empty()) {
-        report.verdict = Verdict::fail;
-        return report;
-    }
-    report.summary = std::to_string(runs) + " runs, " + std::to_string(delivered) +
-                     " deliveries: equal at every step";
-    return report;
+    return concluded(
+        std::move(report),
+        format_text("{} runs, {} deliveries: equal at every step", runs, delivered));
 }
 
 } // namespace promtact::gates

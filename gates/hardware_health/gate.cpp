@@ -71,8 +71,7 @@ Result<GateReport> run_hardware_health(const GateContext& context) {
     hardware.links = health::read_links(health::addresses_of(context.options().peers));
     GateReport report =
         health::report_of(health::check_hardware(hardware, context.options().profile));
-    for (Parameter& parameter : health::unread_drive_parameters(hardware))
-        report.parameters.push_back(std::move(parameter));
+    report.parameters.append_range(health::unread_drive_parameters(hardware));
     return report;
 }
 

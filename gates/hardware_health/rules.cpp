@@ -181,23 +181,24 @@ std::optional<State> temperature_state(const Drive& drive) {
         "check the fans and the airflow, because a hot drive slows itself down"};
 }
 
+State refusing(const Array& array, std::string detail) {
+    return {
+        CheckResult::fail, array.name + " refuses writes",
+        "see " + array.inspect + " and the kernel log, then repair or rebuild it",
+        std::move(detail)};
+}
+
 State members_state(const Array& array) {
     const std::string wait =
         "wait for the end, which " + array.inspect + " shows, and measure again";
-    if (array.broken) {
-        return {
-            CheckResult::fail, array.name + " refuses writes",
-            "see " + array.inspect + " and the kernel log, then repair or rebuild it",
-            array.missing > 0 ? array.name + " lacks " + strings::counted(array.missing, "disk")
-                              : ""};
-    }
+    const std::string lacks = array.name + " lacks " + strings::counted(array.missing, "disk");
+    if (array.broken) return refusing(array, array.missing > 0 ? lacks : "");
     if (array.action == "recover")
         return {CheckResult::warning, array.name + " is rebuilding a disk", wait};
     if (array.missing > 0) {
         return {
             CheckResult::warning, array.name + " is degraded",
-            "replace what is missing; " + array.inspect + " names it",
-            array.name + " lacks " + strings::counted(array.missing, "disk")};
+            "replace what is missing; " + array.inspect + " names it", lacks};
     }
     if (array.failed_writes > 0) {
         return {
@@ -212,12 +213,6 @@ State members_state(const Array& array) {
 }
 
 State trouble_state(const Array& array) {
-    const auto refuses = [&](const char* cause) {
-        return State{
-            CheckResult::fail, array.name + " refuses writes",
-            "see " + array.inspect + " and the kernel log, then repair or rebuild it",
-            array.name + cause};
-    };
     const auto warns = [&](const char* value, const char* remedy) {
         return State{
             CheckResult::warning, array.name + value,
@@ -229,11 +224,11 @@ State trouble_state(const Array& array) {
     case Array::Trouble::unknown_status:
         return hidden("the status of " + array.name + " has an unknown form", "see dmsetup status");
     case Array::Trouble::dead_journal:
-        return refuses(" has lost its journal device");
+        return refusing(array, array.name + " has lost its journal device");
     case Array::Trouble::dead_log:
-        return refuses(" has lost its mirror log");
+        return refusing(array, array.name + " has lost its mirror log");
     case Array::Trouble::dead_metadata:
-        return refuses(" cannot read or write its metadata");
+        return refusing(array, array.name + " cannot read or write its metadata");
     case Array::Trouble::needs_check:
         return warns(" has damaged metadata", "run lvconvert --repair");
     case Array::Trouble::read_errors:

@@ -8,6 +8,7 @@
 #include <promtact/gates/format.hpp>
 #include <promtact/raft/testing/instant_group.hpp>
 
+#include "body_internal.hpp"
 #include "hot_path_allocations/counting_new.hpp"
 
 namespace promtact::gates {
@@ -39,10 +40,6 @@ Counted count(raft::testing::InstantGroup& group, std::uint64_t rounds, Round ro
     for (std::uint64_t n = 0; n < rounds; ++n)
         round();
     return {.allocations = *allocations() - before, .messages = group.steps};
-}
-
-Measurement measured(std::string name, std::string method, std::uint64_t value) {
-    return {std::move(name), "count", std::move(method), Scalar{value}};
 }
 
 } // namespace
@@ -91,15 +88,14 @@ Result<GateReport> run_hot_path_allocations(const GateContext& context) {
 
     GateReport report{.verdict = Verdict::fail};
     report.parameters = {
-        {"rounds", rounds},
-        {"members", std::uint64_t{members}},
-        {"sample", std::string(to_string(context.options().sample))}};
+        {"rounds", rounds}, {"members", std::uint64_t{members}}, sample_parameter(context)};
     report.measurements = {
-        measured("heartbeat_messages", "steps of cores", beats.messages),
-        measured("heartbeat_allocations", "calls of operator new", beats.allocations),
-        measured("replication_messages", "steps of cores", replication.messages),
-        measured("replication_allocations", "calls of operator new", replication.allocations),
-        measured("payload_blocks", "of 64 KiB, that the commands fill", blocks)};
+        count_measurement("heartbeat_messages", "steps of cores", beats.messages),
+        count_measurement("heartbeat_allocations", "calls of operator new", beats.allocations),
+        count_measurement("replication_messages", "steps of cores", replication.messages),
+        count_measurement(
+            "replication_allocations", "calls of operator new", replication.allocations),
+        count_measurement("payload_blocks", "of 64 KiB, that the commands fill", blocks)};
     const auto took = [](std::string_view what, const Counted& counted) {
         return grouped(counted.allocations) + " allocations in " + grouped(counted.messages) + " " +
                std::string(what) + " messages";

@@ -8,10 +8,12 @@
 #include <array>
 
 #include <promtact/base/text.hpp>
+#include <promtact/base/text/format.hpp>
 #include <promtact/chaos/run.hpp>
 #include <promtact/cluster/local_cluster.hpp>
 
-#include "scalar_internal.hpp"
+#include "body_internal.hpp"
+#include "support/network/testbed_internal.hpp"
 #include "support/storage/node_storage_internal.hpp"
 
 namespace promtact::gates::linearizability {
@@ -20,9 +22,6 @@ namespace {
 constexpr std::array<std::string_view, 5> qualified{
     "raft", "wal", "verification/chaos", "verification/history", "verification/workload"};
 constexpr std::array<std::string_view, 2> required{"netns_lifecycle", "bpf_load"};
-constexpr std::array needs{
-    Need{Need::Kind::capability, "CAP_SYS_ADMIN", "run as root: namespaces need it"},
-    Need{Need::Kind::capability, "CAP_NET_ADMIN", "run as root: links need it"}};
 
 constexpr std::uint64_t full_sample_stretch = 5;
 constexpr std::string_view scenario_text = R"({
@@ -39,18 +38,15 @@ constexpr std::string_view scenario_text = R"({
 GateReport summarize(const chaos::Plan& plan, const chaos::Report& run) {
     const history::Counts& counts = run.analysis.counts;
     const std::uint64_t fewest = run.completed.empty() ? 0 : std::ranges::min(run.completed);
-    GateReport report{.reason = strings::joined(run.reasons, "; ")};
-    if (report.reason.empty() && run.leader_changes == 0)
-        report.reason = "the leader never changed";
-    if (report.reason.empty() && fewest < plan.cluster.operations_min)
-        report.reason = "a client completed only " + std::to_string(fewest) + " operations";
-    report.summary = report.reason;
-    if (report.reason.empty()) {
-        report.verdict = Verdict::pass;
-        report.summary = std::to_string(counts.completed) +
-                         " operations on 5 live nodes were "
-                         "linearizable through a partition, a leader kill, loss and delay";
-    }
+    std::string reason = strings::joined(run.reasons, "; ");
+    if (reason.empty() && run.leader_changes == 0) reason = "the leader never changed";
+    if (reason.empty() && fewest < plan.cluster.operations_min)
+        reason = format_text("a client completed only {} operations", fewest);
+    GateReport report = report_for(
+        reason, format_text(
+                    "{} operations on 5 live nodes were linearizable through a partition, a leader "
+                    "kill, loss and delay",
+                    counts.completed));
     report.parameters = {
         {"nodes", std::uint64_t{plan.scenario.nodes}},
         {"clients", counts.clients},
@@ -99,13 +95,11 @@ namespace promtact::gates {
 
 const GateInfo linearizability_info{
     .id = "linearizability",
-    .revision = 1,
     .tier = Tier::protocol,
-    .gate_class = GateClass::quick,
     .title = "a live cluster stays linearizable under kernel faults",
     .qualifies = linearizability::qualified,
     .requires_gates = linearizability::required,
-    .needs = linearizability::needs,
+    .needs = namespace_needs,
     .budget = std::chrono::seconds{30},
     .full_budget = std::chrono::seconds{90},
     .establishes = "one history of reads, writes and compare-and-sets on 5 promtactd processes, "

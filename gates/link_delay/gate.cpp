@@ -12,13 +12,16 @@
 
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/text.hpp>
+#include <promtact/base/text/format.hpp>
 #include <promtact/chaos/network.hpp>
 #include <promtact/ebpf/features.hpp>
 #include <promtact/netns/link.hpp>
 #include <promtact/netns/shaper.hpp>
 #include <promtact/netns/udp_socket.hpp>
 
+#include "body_internal.hpp"
 #include "delay_internal.hpp"
+#include "support/network/testbed_internal.hpp"
 
 namespace promtact::gates::link_delay {
 namespace {
@@ -31,9 +34,6 @@ constexpr std::chrono::milliseconds probe_timeout{2000};
 
 constexpr std::array<std::string_view, 3> qualified{"netns", "ebpf", "verification/chaos"};
 constexpr std::array<std::string_view, 1> required{"netns_lifecycle"};
-constexpr std::array needs{
-    Need{Need::Kind::capability, "CAP_SYS_ADMIN", "run as root: namespaces need it"},
-    Need{Need::Kind::capability, "CAP_NET_ADMIN", "run as root: links need it"}};
 
 /// Probes go out, answers come back; both ends are ours and driven by one thread.
 struct EchoLane {
@@ -50,17 +50,6 @@ struct Testbed {
     EchoLane beside_lane;
 };
 
-Result<netns::VethPair> make_pair(
-    const netns::Namespace& near, netns::InterfaceName near_name, const char* near_address,
-    const netns::Namespace& far, netns::InterfaceName far_name, const char* far_address,
-    std::uint32_t mac) {
-    PROMTACT_TRY_ASSIGN(const auto left, netns::TestAddress::parse(near_address));
-    PROMTACT_TRY_ASSIGN(const auto right, netns::TestAddress::parse(far_address));
-    return netns::VethPair::create(
-        {.where = near, .name = near_name, .mac = netns::fixed_mac(mac), .addresses = {left}},
-        {.where = far, .name = far_name, .mac = netns::fixed_mac(mac + 1), .addresses = {right}});
-}
-
 Result<EchoLane> make_lane(
     const netns::Namespace& near, const char* near_text, const netns::Namespace& far,
     const char* far_text) {
@@ -76,16 +65,15 @@ Result<EchoLane> make_lane(
 Result<Testbed> build() {
     PROMTACT_TRY_ASSIGN(netns::Namespace near, netns::Namespace::create());
     PROMTACT_TRY_ASSIGN(netns::Namespace far, netns::Namespace::create());
+    using Name = netns::InterfaceName;
     PROMTACT_TRY_ASSIGN(
-        netns::VethPair delayed,
-        make_pair(
-            near, netns::InterfaceName::literal("promtact-near"), "192.0.2.1/30", far,
-            netns::InterfaceName::literal("promtact-far"), "192.0.2.2/30", 1));
+        auto delayed, make_veth(
+                          {near, Name::literal("promtact-near"), {"192.0.2.1/30"}},
+                          {far, Name::literal("promtact-far"), {"192.0.2.2/30"}}, 1));
     PROMTACT_TRY_ASSIGN(
-        netns::VethPair beside,
-        make_pair(
-            near, netns::InterfaceName::literal("promtact-near2"), "198.51.100.1/30", far,
-            netns::InterfaceName::literal("promtact-far2"), "198.51.100.2/30", 3));
+        auto beside, make_veth(
+                         {near, Name::literal("promtact-near2"), {"198.51.100.1/30"}},
+                         {far, Name::literal("promtact-far2"), {"198.51.100.2/30"}}, 3));
     PROMTACT_TRY_ASSIGN(EchoLane first, make_lane(near, "192.0.2.1/30", far, "192.0.2.2/30"));
     PROMTACT_TRY_ASSIGN(
         EchoLane second, make_lane(near, "198.51.100.1/30", far, "198.51.100.2/30"));
@@ -113,9 +101,7 @@ measure(const GateContext& context, EchoLane& lane, std::uint64_t probes, RoundT
         PROMTACT_TRY_ASSIGN(const bool answered, round_trip(lane, trips.sent));
         ++trips.sent;
         if (answered) {
-            trips.latency_ns.record(static_cast<std::uint64_t>(
-                std::chrono::duration_cast<std::chrono::nanoseconds>(Clock::now() - start)
-                    .count()));
+            trips.latency_ns.record(ns_since(start));
         } else {
             ++trips.lost;
         }
@@ -153,22 +139,10 @@ Result<Measured> measure_delay(
     return measured;
 }
 
-void add(Measured measured, const std::string& name, GateReport& report) {
-    const std::string method = "one probe at a time, send to answer";
-    report.measurements.push_back(
-        {name + "_before", "ns", method, std::move(measured.before.latency_ns)});
-    report.measurements.push_back(
-        {name + "_delayed", "ns", method, std::move(measured.delayed.latency_ns)});
-    report.measurements.push_back(
-        {name + "_other_link", "ns", method, std::move(measured.beside.latency_ns)});
-    report.measurements.push_back(
-        {name + "_after", "ns", method, std::move(measured.after.latency_ns)});
-}
-
 Result<void> qualify(const GateContext& context, const Mechanism& mechanism, GateReport& report) {
     const std::string prefix = report.measurements.empty() ? "" : mechanism.name + "_";
     for (const std::chrono::milliseconds delay : delays) {
-        PROMTACT_TRY_ASSIGN(Measured measured, measure_delay(context, mechanism, delay));
+        PROMTACT_TRY_ASSIGN(const Measured measured, measure_delay(context, mechanism, delay));
         const std::string ms = std::to_string(delay.count());
         std::string finding = judge(measured);
         if (finding.empty() && !context.quick() && mechanism.name == "tap_relay")
@@ -177,7 +151,15 @@ Result<void> qualify(const GateContext& context, const Mechanism& mechanism, Gat
         report.summary = mechanism.name + " at " + ms + " ms: round trips took " +
                          std::to_string(trips.p50() / 1000) + " us at p50 and " +
                          std::to_string(trips.p99() / 1000) + " us at p99";
-        add(std::move(measured), prefix + "round_trip_" + ms + "ms", report);
+        const auto add = [&](const char* phase, const RoundTrips& of) {
+            report.measurements.push_back(
+                {format_text("{}round_trip_{}ms_{}", prefix, ms, phase), "ns",
+                 "one probe at a time, send to answer", of.latency_ns});
+        };
+        add("before", measured.before);
+        add("delayed", measured.delayed);
+        add("other_link", measured.beside);
+        add("after", measured.after);
         if (finding.empty()) continue;
         report.verdict = Verdict::fail;
         report.summary = report.reason = mechanism.name + " at " + ms + " ms: " + finding;
@@ -278,11 +260,10 @@ const GateInfo link_delay_info{
     .id = "link_delay",
     .revision = 3,
     .tier = Tier::network,
-    .gate_class = GateClass::quick,
     .title = "a link can be delayed, and only that link",
     .qualifies = link_delay::qualified,
     .requires_gates = link_delay::required,
-    .needs = link_delay::needs,
+    .needs = namespace_needs,
     .budget = std::chrono::seconds{20},
     .full_budget = std::chrono::seconds{60},
     .establishes = "round trips grow by the configured delay within tolerance (the fastest tenth), "

@@ -11,11 +11,13 @@
 #include <thread>
 
 #include <promtact/base/error_text.hpp>
+#include <promtact/base/text/format.hpp>
 #include <promtact/netns/leak_audit.hpp>
 #include <promtact/netns/link.hpp>
 #include <promtact/netns/udp_socket.hpp>
 
-#include "support/network/ipv6_internal.hpp"
+#include "body_internal.hpp"
+#include "support/network/testbed_internal.hpp"
 
 namespace promtact::gates {
 namespace {
@@ -30,14 +32,6 @@ constexpr auto inner_name = netns::InterfaceName::literal("promtact-in");
 constexpr auto witness_name = netns::InterfaceName::literal("promtact-far");
 
 constexpr std::array<std::string_view, 1> netns_lifecycle_qualified{"netns"};
-constexpr std::array netns_lifecycle_needs{
-    Need{Need::Kind::capability, "CAP_SYS_ADMIN", "run as root: namespaces need it"},
-    Need{Need::Kind::capability, "CAP_NET_ADMIN", "run as root: links need it"}};
-
-std::uint64_t ns_since(Clock::time_point since) {
-    return static_cast<std::uint64_t>(
-        std::chrono::duration_cast<std::chrono::nanoseconds>(Clock::now() - since).count());
-}
 
 struct Counts {
     std::uint64_t sent = 0;
@@ -149,9 +143,9 @@ Result<Finding> see_it_gone(const netns::Namespace& witness, Latencies& latencie
             const netns::Inventory left, netns::take_inventory(witness, netns::Part::links));
         if (left.text().find(witness_name.view()) == std::string::npos) break;
         if (Clock::now() - start > gone_within) {
-            return Finding{
-                "the link of a dismantled namespace was still there after " +
-                std::to_string(gone_within.count()) + " ms"};
+            return format_text(
+                "the link of a dismantled namespace was still there after {} ms",
+                gone_within.count());
         }
         std::this_thread::sleep_for(1ms);
     }
@@ -187,14 +181,11 @@ Result<Finding> live_once(
 }
 
 GateReport
-report_of(Finding finding, std::uint64_t lives, const Counts& counts, Latencies latencies) {
-    GateReport report;
-    report.verdict = finding.empty() ? Verdict::pass : Verdict::fail;
-    report.reason = std::move(finding);
-    report.summary = std::to_string(lives) + " namespaces created, used and removed; " +
-                     std::to_string(counts.received) + " of " + std::to_string(counts.sent) +
-                     " datagrams; nothing leaked";
-    if (report.verdict == Verdict::fail) report.summary = report.reason;
+report_of(const Finding& finding, std::uint64_t lives, const Counts& counts, Latencies latencies) {
+    GateReport report = report_for(
+        finding, format_text(
+                     "{} namespaces created, used and removed; {} of {} datagrams; nothing leaked",
+                     lives, counts.received, counts.sent));
     report.parameters = {
         {"lives", lives},
         {"datagrams_per_family_and_direction", datagrams},
@@ -222,18 +213,16 @@ Result<GateReport> cycle_namespaces(const GateContext& context) {
     for (std::uint64_t life = 0; life < lives; ++life) {
         const bool leave_behind = context.sabotaged() && life + 1 == lives;
         PROMTACT_TRY_ASSIGN(
-            Finding finding,
+            const Finding finding,
             live_once(context, life % 2 == 1, leave_behind, latencies, counts, survivor));
-        if (!finding.empty())
-            return report_of(std::move(finding), life, counts, std::move(latencies));
+        if (!finding.empty()) return report_of(finding, life, counts, std::move(latencies));
     }
     PROMTACT_TRY_ASSIGN(
         const netns::InventoryDifference left,
         netns::wait_until_equal(before, audited, gone_within));
     context.step("inventory after");
-    Finding finding;
-    if (!left.empty()) finding = "left behind or changed: " + left.text();
-    return report_of(std::move(finding), lives, counts, std::move(latencies));
+    const Finding finding = left.empty() ? "" : "left behind or changed: " + left.text();
+    return report_of(finding, lives, counts, std::move(latencies));
 }
 
 Result<void> netns_lifecycle_preflight(const GateOptions& options) {
@@ -248,11 +237,9 @@ const GateInfo netns_lifecycle_info{
     .id = "netns_lifecycle",
     .revision = 2,
     .tier = Tier::network,
-    .gate_class = GateClass::quick,
     .title = "Network namespaces: create, carry traffic, remove without leaks",
     .qualifies = netns_lifecycle_qualified,
-    .requires_gates = {},
-    .needs = netns_lifecycle_needs,
+    .needs = namespace_needs,
     .budget = 20s,
     .establishes =
         "a namespace with a veth pair can be made, used over IPv4 and (if enabled) IPv6 and taken "

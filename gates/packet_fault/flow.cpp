@@ -3,8 +3,10 @@
 #include <chrono>
 #include <cstring>
 
+#include <promtact/base/text/format.hpp>
+
 #include "flow_internal.hpp"
-#include "support/network/ipv6_internal.hpp"
+#include "support/network/testbed_internal.hpp"
 
 namespace promtact::gates::packet_fault {
 namespace {
@@ -25,39 +27,6 @@ constexpr const char* sender_v6 = "2001:db8::1/64";
 constexpr const char* receiver_v6 = "2001:db8::2/64";
 constexpr const char* sender_other = "198.51.100.1/30";
 constexpr const char* receiver_other = "198.51.100.2/30";
-
-struct PairSpec {
-    netns::InterfaceName left;
-    netns::InterfaceName right;
-    std::uint32_t mac = 0;
-    std::vector<const char*> left_addresses;
-    std::vector<const char*> right_addresses;
-};
-
-Result<std::vector<netns::TestAddress>>
-parse_all(const std::vector<const char*>& texts, bool ipv6) {
-    std::vector<netns::TestAddress> out;
-    for (const char* text : texts) {
-        PROMTACT_TRY_ASSIGN(const netns::TestAddress address, netns::TestAddress::parse(text));
-        if (ipv6 || !address.is_v6()) out.push_back(address);
-    }
-    return out;
-}
-
-Result<netns::VethPair>
-make_pair(const netns::Namespace& left, const netns::Namespace& right, const PairSpec& spec) {
-    PROMTACT_TRY_ASSIGN(auto left_addresses, parse_all(spec.left_addresses, has_ipv6(left)));
-    PROMTACT_TRY_ASSIGN(auto right_addresses, parse_all(spec.right_addresses, has_ipv6(right)));
-    return netns::VethPair::create(
-        {.where = left,
-         .name = spec.left,
-         .mac = netns::fixed_mac(spec.mac),
-         .addresses = std::move(left_addresses)},
-        {.where = right,
-         .name = spec.right,
-         .mac = netns::fixed_mac(spec.mac + 1),
-         .addresses = std::move(right_addresses)});
-}
 
 Result<Lane> make_lane(
     const netns::Namespace& sender, const char* from, const netns::Namespace& receiver,
@@ -133,12 +102,6 @@ Result<void> receive_the_rest(
     return drain_other(testbed.other.in, observation);
 }
 
-std::string
-disagree(const Phase& phase, const char* what, std::uint64_t found, std::uint64_t wanted) {
-    return std::string{phase.name} + ": " + what + " is " + std::to_string(found) + ", must be " +
-           std::to_string(wanted) + " of " + std::to_string(phase.packets) + " packets";
-}
-
 } // namespace
 
 Payload payload_of(std::uint32_t phase, std::uint64_t number) noexcept {
@@ -153,22 +116,15 @@ Payload payload_of(std::uint32_t phase, std::uint64_t number) noexcept {
 Result<Testbed> Testbed::build() {
     PROMTACT_TRY_ASSIGN(netns::Namespace sender, netns::Namespace::create());
     PROMTACT_TRY_ASSIGN(netns::Namespace receiver, netns::Namespace::create());
+    using Name = netns::InterfaceName;
     PROMTACT_TRY_ASSIGN(
-        netns::VethPair faulty, make_pair(
-                                    sender, receiver,
-                                    {netns::InterfaceName::literal("promtact-out"),
-                                     netns::InterfaceName::literal("promtact-in"),
-                                     1,
-                                     {sender_v4, sender_v6},
-                                     {receiver_v4, receiver_v6}}));
+        auto faulty, make_veth(
+                         {sender, Name::literal("promtact-out"), {sender_v4, sender_v6}},
+                         {receiver, Name::literal("promtact-in"), {receiver_v4, receiver_v6}}, 1));
     PROMTACT_TRY_ASSIGN(
-        netns::VethPair beside, make_pair(
-                                    sender, receiver,
-                                    {netns::InterfaceName::literal("promtact-out2"),
-                                     netns::InterfaceName::literal("promtact-in2"),
-                                     3,
-                                     {sender_other},
-                                     {receiver_other}}));
+        auto beside, make_veth(
+                         {sender, Name::literal("promtact-out2"), {sender_other}},
+                         {receiver, Name::literal("promtact-in2"), {receiver_other}}, 3));
     PROMTACT_TRY_ASSIGN(Lane v4, make_lane(sender, sender_v4, receiver, receiver_v4));
     std::optional<Lane> v6;
     if (has_ipv6(sender)) {
@@ -266,13 +222,16 @@ std::string judge(const Phase& phase, const Prediction& predicted, const Observa
               predicted.checksum_errors},
           Row{"packets received", observed.arrivals.size(), predicted.arrivals.size()},
           Row{"packets accounted for", accounted, observed.sent},
-          Row{"datagrams of a wrong size", observed.wrong_sizes, 0}})
-        if (row.found != row.wanted) return disagree(phase, row.what, row.found, row.wanted);
+          Row{"datagrams of a wrong size", observed.wrong_sizes, 0}}) {
+        if (row.found == row.wanted) continue;
+        return format_text(
+            "{}: {} is {}, must be {} of {} packets", phase.name, row.what, row.found, row.wanted,
+            phase.packets);
+    }
     for (std::size_t i = 0; i < observed.arrivals.size(); ++i) {
-        if (observed.arrivals[i] != predicted.arrivals[i]) {
-            return std::string{phase.name} + ": datagram " + std::to_string(i) +
-                   " of those received differs from the predicted one";
-        }
+        if (observed.arrivals[i] == predicted.arrivals[i]) continue;
+        return format_text(
+            "{}: datagram {} of those received differs from the predicted one", phase.name, i);
     }
     if (phase.interval == Phase::Interval::none) return {};
     const std::optional<Interval> interval = ten_percent_interval(phase.packets);
@@ -281,9 +240,9 @@ std::string judge(const Phase& phase, const Prediction& predicted, const Observa
                                    ? count[PROMTACT_COUNT_XDP_LOST]
                                    : count[PROMTACT_COUNT_TC_LOST];
     if (lost >= interval->low && lost <= interval->high) return {};
-    return std::string{phase.name} + ": " + std::to_string(lost) +
-           " losses lie outside the binomial interval " + std::to_string(interval->low) + " to " +
-           std::to_string(interval->high);
+    return format_text(
+        "{}: {} losses lie outside the binomial interval {} to {}", phase.name, lost, interval->low,
+        interval->high);
 }
 
 std::optional<Interval> ten_percent_interval(std::uint64_t n) noexcept {

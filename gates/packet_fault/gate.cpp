@@ -9,9 +9,11 @@
 #include <array>
 #include <chrono>
 
+#include <promtact/base/text/format.hpp>
 #include <promtact/ebpf/features.hpp>
 #include <promtact/netns/fabric.hpp>
 
+#include "body_internal.hpp"
 #include "flow_internal.hpp"
 
 namespace promtact::gates::packet_fault {
@@ -99,22 +101,16 @@ void record(const Phase& phase, const Observation& observed, Totals& totals) {
     totals.sent += observed.sent;
     totals.other_sent += observed.other_sent;
     totals.other_received += observed.other_received;
-    const std::string name = phase.name;
-    totals.measurements.push_back(
-        {name + "_delivered", "packets", "received of sent, counted at both ends",
-         Ratio{observed.arrivals.size(), observed.sent}});
+    const auto add = [&](const std::string& suffix, const char* method, std::uint64_t packets) {
+        totals.measurements.push_back(
+            {phase.name + suffix, "packets", method, Ratio{packets, observed.sent}});
+    };
+    add("_delivered", "received of sent, counted at both ends", observed.arrivals.size());
     const std::uint64_t lost =
         observed.counters[PROMTACT_COUNT_XDP_LOST] + observed.counters[PROMTACT_COUNT_TC_LOST];
-    if (lost != 0) {
-        totals.measurements.push_back(
-            {name + "_lost", "packets", "of sent, counted by the programs",
-             Ratio{lost, observed.sent}});
-    }
-    if (observed.counters[PROMTACT_COUNT_TC_CORRUPTED] != 0) {
-        totals.measurements.push_back(
-            {name + "_damaged", "packets", "of sent, counted by the program",
-             Ratio{observed.counters[PROMTACT_COUNT_TC_CORRUPTED], observed.sent}});
-    }
+    if (lost != 0) add("_lost", "of sent, counted by the programs", lost);
+    const std::uint64_t damaged = observed.counters[PROMTACT_COUNT_TC_CORRUPTED];
+    if (damaged != 0) add("_damaged", "of sent, counted by the program", damaged);
 }
 
 /// The reason why a phase did not go as predicted; empty when it did.
@@ -125,8 +121,7 @@ Result<std::string> run_phase(
     if (context.sabotaged() && phase.name == sabotaged_phase) written.xdp_drop_ppm = 0;
     const auto start = Clock::now();
     PROMTACT_TRY(program.write(written));
-    totals.write_latency.record(static_cast<std::uint64_t>(
-        std::chrono::duration_cast<std::chrono::nanoseconds>(Clock::now() - start).count()));
+    totals.write_latency.record(ns_since(start));
     // After the policy: under the one before, what the kernel itself sends could take an index.
     PROMTACT_TRY(program.reset());
     context.step(std::string{phase.name} + ": policy in force");
@@ -136,15 +131,11 @@ Result<std::string> run_phase(
     return judge(phase, predict(phase, number), observed);
 }
 
-GateReport report_of(std::string finding, std::uint64_t many, Totals totals) {
-    GateReport report;
-    report.verdict = finding.empty() ? Verdict::pass : Verdict::fail;
-    report.reason = std::move(finding);
-    report.summary = std::to_string(totals.phases) + " phases, " + std::to_string(totals.sent) +
-                     " packets, each with the predicted fate; other link " +
-                     std::to_string(totals.other_received) + " of " +
-                     std::to_string(totals.other_sent);
-    if (report.verdict == Verdict::fail) report.summary = report.reason;
+GateReport report_of(const std::string& finding, std::uint64_t many, Totals totals) {
+    GateReport report = report_for(
+        finding, format_text(
+                     "{} phases, {} packets, each with the predicted fate; other link {} of {}",
+                     totals.phases, totals.sent, totals.other_received, totals.other_sent));
     const std::optional<Interval> interval = ten_percent_interval(many);
     PROMTACT_ASSERT(interval.has_value());
     report.parameters = {{"packets_per_rate_phase", many},       {"packets_per_other_phase", few},
@@ -192,9 +183,9 @@ Result<GateReport> run(const GateContext& context) {
     Totals totals;
     for (std::size_t i = 0; i < phases.size(); ++i) {
         PROMTACT_TRY_ASSIGN(
-            std::string finding,
+            const std::string finding,
             run_phase(context, testbed, program, phases[i], static_cast<std::uint32_t>(i), totals));
-        if (!finding.empty()) return report_of(std::move(finding), many, std::move(totals));
+        if (!finding.empty()) return report_of(finding, many, std::move(totals));
     }
     const std::string mechanism{to_string(program.tc_mechanism())};
     PROMTACT_TRY(program.detach());
@@ -216,7 +207,6 @@ const GateInfo packet_fault_info{
     .id = "packet_fault",
     .revision = 2,
     .tier = Tier::network,
-    .gate_class = GateClass::quick,
     .title = "XDP and TC faults affect exactly the predicted packets",
     .qualifies = packet_fault::qualified,
     .requires_gates = packet_fault::required,

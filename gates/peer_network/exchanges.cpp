@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cerrno>
 
+#include "body_internal.hpp"
 #include "exchanges_internal.hpp"
 #include "prober_internal.hpp"
 
@@ -20,10 +21,6 @@ constexpr std::chrono::milliseconds interval{4};
 // Just under Linux's shortest retransmission timeout. A reply that the peer had to send again
 // shows in no counter of this host.
 constexpr std::uint64_t late_ns = 180'000'000;
-
-std::uint64_t ns_since(Time start) {
-    return static_cast<std::uint64_t>(std::chrono::nanoseconds(now() - start).count());
-}
 
 // One connection, with at most one request in flight.
 struct Lane {

@@ -48,16 +48,15 @@ void Heartbeats::stop() {
     if (thread_.joinable()) thread_.join();
 }
 
-Heartbeats::Seen Heartbeats::finish() {
+void Heartbeats::finish(Path& path) {
     PROMTACT_ASSERT(thread_.joinable());
     stop();
     const bool ended = prober_->drain(heartbeat_interval);
     // The probes after the newest echo may be in flight still.
     const std::size_t settled = prober_->probes().size() - (ended ? prober_->in_flight() : 0);
-    Seen seen{.outage_ns = longest_outage_ns(std::span(prober_->probes()).first(settled))};
+    path.outage_ns = longest_outage_ns(std::span(prober_->probes()).first(settled));
     for (const Probe& probe : prober_->probes())
-        seen.slowest_ns = std::max(seen.slowest_ns, probe.round_trip_ns.value_or(0));
-    return seen;
+        path.slowest_ns = std::max(path.slowest_ns, probe.round_trip_ns.value_or(0));
 }
 
 } // namespace promtact::gates::peer_network

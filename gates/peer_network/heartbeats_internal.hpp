@@ -13,6 +13,7 @@
 #include <span>
 #include <thread>
 
+#include "path_internal.hpp"
 #include "prober_internal.hpp"
 
 namespace promtact::gates::peer_network {
@@ -26,11 +27,6 @@ std::uint64_t longest_outage_ns(std::span<const Probe> probes);
 /// Sends on a thread and a session of its own. One other thread starts and finishes it.
 class Heartbeats {
   public:
-    struct Seen {
-        std::uint64_t outage_ns = 0;
-        std::uint64_t slowest_ns = 0; // round trip
-    };
-
     /// Errors: those of peer::Session; denied if no thread can start
     static Result<std::unique_ptr<Heartbeats>> start(const peer::Session& beside);
     explicit Heartbeats(peer::Session session) : session_(std::move(session)) {}
@@ -38,8 +34,9 @@ class Heartbeats {
     Heartbeats& operator=(const Heartbeats&) = delete;
     ~Heartbeats() { stop(); }
 
-    /// Waits for the end of an outage that is in progress, but for at most 5 s.
-    Seen finish();
+    /// Waits for the end of an outage that is in progress, but for at most 5 s. Then sets the
+    /// `outage_ns` and `slowest_ns` of the path.
+    void finish(Path& path);
 
   private:
     void run();

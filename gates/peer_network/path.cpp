@@ -15,6 +15,7 @@
 #include <promtact/gates/format.hpp>
 #include <promtact/gates/network_summary.hpp>
 
+#include "body_internal.hpp"
 #include "exchanges_internal.hpp"
 #include "heartbeats_internal.hpp"
 #include "path_internal.hpp"
@@ -208,7 +209,7 @@ Result<std::uint64_t> measure_stream(
     while (transfer.delivered() <= before && now() < start + plan.transfer * 2)
         PROMTACT_TRY(run_until(now() + plan.transfer / 3, transfer, prober));
     const std::uint64_t bytes = std::max(transfer.delivered(), before) - before;
-    const auto microseconds = static_cast<std::uint64_t>(nanoseconds(now() - start).count()) / 1000;
+    const auto microseconds = ns_since(start) / 1000;
     plan.on_count();
     PROMTACT_TRY_ASSIGN(const std::uint64_t resent_after, transfer.retransmitted_bytes());
     if (direction == peer::Kind::upload && resent_after > resent_before) {
@@ -326,11 +327,7 @@ Result<Path> measure_path(const Peer& peer, const Plan& plan, const GateContext&
     } else if (path.idle_ns.count() > 0) {
         if (const Result<void> rest = measure_capacity(session, plan, step, path); !rest)
             path.interrupted = rest.error();
-        if (heartbeats) {
-            const Heartbeats::Seen seen = heartbeats->finish();
-            path.outage_ns = seen.outage_ns;
-            path.slowest_ns = seen.slowest_ns;
-        }
+        if (heartbeats) heartbeats->finish(path);
     }
     const peer::AlteredCounts& altered = session.altered();
     path.altered = {altered.tcp_out, altered.tcp_back, altered.udp_out, altered.udp_back};

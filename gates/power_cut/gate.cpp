@@ -4,16 +4,15 @@
 
 #include <algorithm>
 #include <array>
-#include <deque>
-#include <fstream>
 
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/storage/held_disks.hpp>
 #include <promtact/gates/format.hpp>
 #include <promtact/gates/temp_directory.hpp>
 
+#include "body_internal.hpp"
 #include "power_cut/subjects_internal.hpp"
-#include "scalar_internal.hpp"
+#include "support/storage/node_storage_internal.hpp"
 
 namespace promtact::gates {
 namespace power_cut {
@@ -62,20 +61,6 @@ Result<void> preflight(const GateOptions&) {
     return Error{Errc::unsupported, 0, "the promtact program is not in PATH"};
 }
 
-// The logs are deleted with the scratch directory.
-void quote_logs(const std::filesystem::path& cluster, GateReport& report) {
-    constexpr std::size_t lines_kept = 10;
-    for (const std::string name : {"node-1.log", "node-2.log", "node-3.log"}) {
-        std::ifstream log(cluster / name);
-        std::deque<std::string> tail;
-        for (std::string line; std::getline(log, line);) {
-            tail.push_back(name + ": " + line);
-            if (tail.size() > lines_kept) tail.pop_front();
-        }
-        report.notes.insert(report.notes.end(), tail.begin(), tail.end());
-    }
-}
-
 // Sets the report's verdict and reason if a subject fails or its cuts prove nothing.
 Result<void> cut_all(
     const GateContext& context, Rig& rig, const std::string& file_system, bool all,
@@ -91,7 +76,9 @@ Result<void> cut_all(
         if (!held) {
             report.verdict = Verdict::fail;
             report.reason = name + ": " + describe(held.error());
-            if (subject.name == "service") quote_logs(rig.scratch() / "cluster", report);
+            if (subject.name != "service") return {};
+            for (const char* log : {"node-1.log", "node-2.log", "node-3.log"})
+                quote_log(rig.scratch() / "cluster", log, report);
             return {};
         }
         if (const std::string why = rig.tally.vacuity(); !why.empty()) {
@@ -184,7 +171,7 @@ Result<GateReport> run_power_cut(const GateContext& context) {
         {"file_systems", covered},
         {"all_subjects_on", context.quick() ? covered.substr(0, covered.find(',')) : covered},
         {"seed", context.options().seed},
-        {"sample", std::string(to_string(context.options().sample))}};
+        sample_parameter(context)};
     if (report.verdict == Verdict::pass) power_cut::summarise(subjects, covered, report);
     return report;
 }

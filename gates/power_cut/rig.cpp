@@ -218,9 +218,4 @@ const SysCalls& calls_without_syncs() {
     return calls;
 }
 
-Result<void> require(bool holds, std::string otherwise) {
-    if (holds) return {};
-    return Error{Errc::corrupt, 0, std::move(otherwise)};
-}
-
 } // namespace promtact::gates::power_cut

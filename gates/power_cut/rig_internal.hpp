@@ -20,6 +20,8 @@
 #include <promtact/base/result.hpp>
 #include <promtact/block/volume.hpp>
 
+#include "body_internal.hpp"
+
 namespace promtact::gates::power_cut {
 
 struct Tally {
@@ -124,8 +126,5 @@ Result<void> sweep_operation(Rig& rig, const Operation& operation, std::uint64_t
 
 /// For the negative control: fsync and fdatasync report success without being called.
 const SysCalls& calls_without_syncs();
-
-/// Errors: corrupt, with the message, unless `holds`
-Result<void> require(bool holds, std::string otherwise);
 
 } // namespace promtact::gates::power_cut

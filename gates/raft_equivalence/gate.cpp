@@ -4,9 +4,10 @@
 
 #include <string>
 
+#include <promtact/base/text/format.hpp>
 #include <promtact/equivalence/equivalence.hpp>
 
-#include "scalar_internal.hpp"
+#include "body_internal.hpp"
 
 namespace promtact::gates {
 namespace {
@@ -46,7 +47,7 @@ const GateInfo raft_equivalence_info{
 Result<GateReport> run_raft_equivalence(const GateContext& context) {
     const std::uint64_t seeds =
         context.quick() ? raft_equivalence_seeds_quick : raft_equivalence_seeds_full;
-    GateReport report{.verdict = Verdict::pass};
+    GateReport report;
     raft_sim::Agreement sum;
     for (const raft_sim::Campaign& campaign : raft_sim::campaigns()) {
         context.step(campaign.shape.name);
@@ -63,9 +64,7 @@ Result<GateReport> run_raft_equivalence(const GateContext& context) {
         if (!report.reason.empty()) break;
     }
     context.step("check the results");
-    report.parameters = {
-        {"seeds_per_campaign", seeds},
-        {"sample", std::string(to_string(context.options().sample))}};
+    report.parameters = {{"seeds_per_campaign", seeds}, sample_parameter(context)};
     report.measurements = {
         count_measurement("runs", "each by both engines", sum.runs),
         count_measurement("delivered", "messages on which they agreed", sum.delivered),
@@ -73,14 +72,10 @@ Result<GateReport> run_raft_equivalence(const GateContext& context) {
         count_measurement("committed", "entries", sum.committed),
         count_measurement("compacted", "runs with a log compaction", sum.compacted),
         count_measurement("reconfigured", "runs in which the members changed", sum.reconfigured)};
-    if (!report.reason.empty()) {
-        report.verdict = Verdict::fail;
-        return report;
-    }
-    report.summary = std::to_string(sum.runs) + " runs, " + std::to_string(sum.delivered) +
-                     " deliveries, " + std::to_string(sum.committed) +
-                     " committed entries: equal at every step";
-    return report;
+    return concluded(
+        std::move(report), format_text(
+                               "{} runs, {} deliveries, {} committed entries: equal at every step",
+                               sum.runs, sum.delivered, sum.committed));
 }
 
 } // namespace promtact::gates

@@ -10,8 +10,10 @@
 #include <unistd.h>
 
 #include <promtact/base/error_text.hpp>
+#include <promtact/base/text/format.hpp>
 #include <promtact/uring/direct_file.hpp>
 
+#include "body_internal.hpp"
 #include "storage_faults/session_internal.hpp"
 #include "support/storage/direct_target_internal.hpp"
 #include "support/storage/guarded_path_internal.hpp"
@@ -188,7 +190,8 @@ Result<std::string> run_case(
         acknowledged = session->acknowledged();
     }
     if (row.answer == Answer::open_fails) {
-        PROMTACT_TRY_ASSIGN(const auto session, Session::open(directory, rule));
+        PROMTACT_TRY_ASSIGN(const auto session, Session::open(directory));
+        session->add(rule);
         std::string wrong = judge_struck_opening(*session);
         if (!wrong.empty()) return wrong;
     }
@@ -220,7 +223,7 @@ const GateInfo storage_faults_info{
 Result<GateReport> run_storage_faults(const GateContext& context) {
     PROMTACT_TRY_ASSIGN(const ScratchFile place, direct_scratch(context));
     const std::string stem = "promtact-storage-faults-" + std::to_string(::getpid()) + "-";
-    GateReport report{.verdict = Verdict::pass};
+    GateReport report;
     std::uint64_t tried = 0;
     std::uint64_t faults = 0;
     for (const Case& row : cases) {
@@ -229,38 +232,31 @@ Result<GateReport> run_storage_faults(const GateContext& context) {
         for (std::size_t i = 0; i < row.positions.size() && report.reason.empty(); ++i) {
             if (context.quick() && i > 0) break;
             const std::uint64_t position = row.positions[i];
-            context.step(std::string(row.name) + ", position " + std::to_string(position));
+            const std::string name = format_text("{}, position {}", row.name, position);
+            context.step(name);
             PROMTACT_TRY_ASSIGN(
                 const GuardedPath directory,
-                GuardedPath::watch(
-                    target_directory(context) / (stem + std::to_string(tried)),
-                    GuardedPath::Kind::directory));
+                GuardedPath::watch(target_directory(context) / (stem + std::to_string(tried))));
             if (::mkdir(directory.path().c_str(), 0700) != 0)
                 return Error::from_errno(errno, "make directory " + directory.path().string());
             PROMTACT_TRY_ASSIGN(
                 const auto found, run_case(directory.path(), row, position, context.sabotaged()));
             ++tried;
-            if (!found.empty()) {
-                report.reason =
-                    std::string(row.name) + ", position " + std::to_string(position) + ": " + found;
-            }
+            if (!found.empty()) report.reason = format_text("{}: {}", name, found);
         }
     }
     context.step("check the results");
     report.parameters = {
         {"faults", faults},
-        {"sample", std::string(to_string(context.options().sample))},
+        sample_parameter(context),
         {"filesystem", uring::filesystem_name(place.fd())}};
     report.measurements = {
         {"runs", "count", "a new log, a fault at one position, and the next opening",
          Scalar{tried}}};
-    if (!report.reason.empty()) {
-        report.verdict = Verdict::fail;
-        return report;
-    }
-    report.summary = std::to_string(faults) + " of " + std::to_string(std::size(cases)) +
-                     " faults, " + std::to_string(tried) + " runs: no acknowledged record lost";
-    return report;
+    return concluded(
+        std::move(report), format_text(
+                               "{} of {} faults, {} runs: no acknowledged record lost", faults,
+                               std::size(cases), tried));
 }
 
 } // namespace promtact::gates

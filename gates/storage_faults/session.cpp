@@ -64,13 +64,6 @@ Result<std::unique_ptr<Session>> Session::open(const std::filesystem::path& dire
     return std::make_unique<Session>(std::move(arena), std::move(storage));
 }
 
-Result<std::unique_ptr<Session>>
-Session::open(const std::filesystem::path& directory, const wal::FaultRule& rule) {
-    PROMTACT_TRY_ASSIGN(auto session, open(directory));
-    session->add(rule);
-    return session;
-}
-
 template <class Done>
 bool Session::drive(Done done) {
     const MonotonicClock clock;

@@ -20,9 +20,6 @@ class Session {
   public:
     /// Errors: of the ring and the directory. What the log itself says is in log().
     static Result<std::unique_ptr<Session>> open(const std::filesystem::path& directory);
-    /// The same with a fault that is there from the first request on.
-    static Result<std::unique_ptr<Session>>
-    open(const std::filesystem::path& directory, const wal::FaultRule& rule);
 
     Session(uring::AlignedBuffer arena, std::unique_ptr<uring::UringStorage> storage);
 

@@ -8,7 +8,7 @@
 #include <promtact/gates/resource_limits.hpp>
 #include <promtact/tla/runner.hpp>
 
-#include "scalar_internal.hpp"
+#include "body_internal.hpp"
 
 namespace promtact::gates {
 namespace {

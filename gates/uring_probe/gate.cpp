@@ -82,21 +82,19 @@ exercise(const GateContext& context, Ring& ring, const ScratchFile& file, Aligne
     PROMTACT_TRY(ring.register_files(files));
     // The sabotage: name a buffer that was never registered. Nothing else changes.
     Probe probe{context, ring, buffer, static_cast<std::uint16_t>(context.sabotaged() ? 1 : 0)};
-    const std::array first{probe.write(0)};
-    PROMTACT_TRY_ASSIGN(std::string fault, probe.run(mode + ": write a registered buffer", first));
-    if (!fault.empty()) return fault;
-    const std::array second{Probe::sync()};
-    PROMTACT_TRY_ASSIGN(fault, probe.run(mode + ": sync the file", second));
-    if (!fault.empty()) return fault;
-    std::array linked{probe.write(1), Probe::sync()};
-    linked[0].linked = true;
-    PROMTACT_TRY_ASSIGN(fault, probe.run(mode + ": write and sync, linked", linked));
-    if (!fault.empty()) return fault;
+    Operation linked = probe.write(1);
+    linked.linked = true;
     Operation read = probe.write(1);
     read.kind = OpKind::read_fixed;
-    const std::array third{read};
-    PROMTACT_TRY_ASSIGN(fault, probe.run(mode + ": read into a registered buffer", third));
-    if (!fault.empty()) return fault;
+    const std::pair<const char*, std::vector<Operation>> steps[] = {
+        {": write a registered buffer", {probe.write(0)}},
+        {": sync the file", {Probe::sync()}},
+        {": write and sync, linked", {linked, Probe::sync()}},
+        {": read into a registered buffer", {read}}};
+    for (const auto& [what, operations] : steps) {
+        PROMTACT_TRY_ASSIGN(std::string fault, probe.run(mode + what, operations));
+        if (!fault.empty()) return fault;
+    }
     context.step(mode + ": wait with a timeout");
     return std::string{};
 }
@@ -129,28 +127,19 @@ void record_features(const uring::FeatureReport& found, GateReport& report) {
         report.parameters.push_back({feature.name, std::move(text)});
     }
     const auto yes = static_cast<std::uint64_t>(
-        std::count_if(found.features.begin(), found.features.end(), [](const uring::Feature& f) {
-            return f.support == uring::Support::yes;
-        }));
-    report.measurements.push_back(
-        {"features_offered", "count", "features that succeeded when attempted", Scalar{yes}});
-    report.measurements.push_back(
-        {"features_attempted", "count", "features attempted", Scalar{found.features.size()}});
-    report.measurements.push_back(
+        std::ranges::count(found.features, uring::Support::yes, &uring::Feature::support));
+    report.measurements = {
+        {"features_offered", "count", "features that succeeded when attempted", Scalar{yes}},
+        {"features_attempted", "count", "features attempted", Scalar{found.features.size()}},
         {"last_opcode", "count", "highest opcode of IORING_REGISTER_PROBE",
-         Scalar{found.last_opcode}});
+         Scalar{found.last_opcode}}};
 }
 
 // No ring at all: the kernel lacks it, or somebody forbids it.
 Error refusal(const uring::FeatureReport& found) {
-    const Errc code = errc_from_errno(found.sys_errno);
-    const bool absent = code == Errc::unsupported;
-    const bool forbidden = code == Errc::denied || found.sys_errno == ENOMEM;
-    return Error{
-        absent      ? Errc::unsupported
-        : forbidden ? Errc::denied
-                    : code,
-        found.sys_errno, found.reason};
+    Error error = Error::from_errno(found.sys_errno, found.reason);
+    if (found.sys_errno == ENOMEM) error.code = Errc::denied;
+    return error;
 }
 
 Result<void> uring_probe_preflight(const GateOptions& options) {

@@ -14,6 +14,7 @@
 #include <promtact/uring/fua.hpp>
 #include <promtact/wal/log.hpp>
 
+#include "body_internal.hpp"
 #include "support/storage/direct_target_internal.hpp"
 #include "support/storage/guarded_path_internal.hpp"
 #include "wal_throughput/same_cpu_internal.hpp"
@@ -173,8 +174,7 @@ Result<GateReport> run_wal_throughput(const GateContext& context) {
     PROMTACT_TRY_ASSIGN(
         const GuardedPath directory,
         GuardedPath::watch(
-            target_directory(context) / ("promtact-wal-throughput-" + std::to_string(::getpid())),
-            GuardedPath::Kind::directory));
+            target_directory(context) / format_text("promtact-wal-throughput-{}", ::getpid())));
     const wal_throughput::SameCpu same_cpu;
     context.step("prepare the bare program's file");
     PROMTACT_TRY_ASSIGN(const ScratchFile scratch, direct_scratch(context));
@@ -194,7 +194,7 @@ Result<GateReport> run_wal_throughput(const GateContext& context) {
 
     GateReport report{.verdict = Verdict::pass};
     report.parameters = {
-        {"sample", std::string(to_string(context.options().sample))},
+        sample_parameter(context),
         {"segment_bytes", config.log.segment_bytes},
         {"filesystem", uring::filesystem_name(file.fd())}};
     for (const WalJob& job : throughput_jobs) {

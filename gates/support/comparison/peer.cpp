@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
+#include <algorithm>
+#include <array>
+
 #include <promtact/base/assert.hpp>
 #include <promtact/comparison/peer.hpp>
 
@@ -17,15 +20,16 @@ Result<void> one_block(const PeerPlan& plan, PeerComparison& comparison) {
     return {};
 }
 
-RatioInterval
-ratio_of(const PeerComparison& comparison, std::uint64_t RunFigures::*figure, std::uint64_t seed) {
-    std::vector<std::uint64_t> ours;
-    std::vector<std::uint64_t> theirs;
-    for (const RunFigures& run : comparison.ours)
-        ours.push_back(run.*figure);
-    for (const RunFigures& run : comparison.theirs)
-        theirs.push_back(run.*figure);
-    return paired_ratio(ours, theirs, seed);
+using Figure = std::uint64_t RunFigures::*;
+
+std::vector<std::uint64_t> values_of(const std::vector<RunFigures>& runs, Figure figure) {
+    std::vector<std::uint64_t> values(runs.size());
+    std::ranges::transform(runs, values.begin(), figure);
+    return values;
+}
+
+RatioInterval ratio_of(const PeerComparison& runs, Figure figure, std::uint64_t seed) {
+    return paired_ratio(values_of(runs.ours, figure), values_of(runs.theirs, figure), seed);
 }
 
 Result<void> check_run(const RunFigures& run) {
@@ -36,23 +40,12 @@ Result<void> check_run(const RunFigures& run) {
 } // namespace
 
 std::string_view to_string(PeerVerdict verdict) noexcept {
-    switch (verdict) {
-    case PeerVerdict::pass:
-        return "pass";
-    case PeerVerdict::inconclusive:
-        return "inconclusive";
-    case PeerVerdict::fail:
-        return "fail";
-    }
-    PROMTACT_UNREACHABLE();
+    constexpr std::array names{"pass", "inconclusive", "fail"};
+    return names[static_cast<std::size_t>(verdict)];
 }
 
 std::uint64_t median_ops(const std::vector<RunFigures>& runs) {
-    std::vector<std::uint64_t> values;
-    values.reserve(runs.size());
-    for (const RunFigures& run : runs)
-        values.push_back(run.operations_per_second);
-    return median(values);
+    return median(values_of(runs, &RunFigures::operations_per_second));
 }
 
 PeerVerdict judge_peer(

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <algorithm>
+#include <array>
 #include <condition_variable>
 #include <mutex>
 #include <optional>
@@ -145,15 +146,8 @@ Result<Histogram> run_writers(const WalJob& job, const BlockingAppend& append) {
 }
 
 std::string_view to_string(AppendStyle style) noexcept {
-    switch (style) {
-    case AppendStyle::callback:
-        return "callback";
-    case AppendStyle::blocking:
-        return "blocking";
-    case AppendStyle::loop:
-        return "loop";
-    }
-    PROMTACT_UNREACHABLE();
+    constexpr std::array names{"callback", "blocking", "loop"};
+    return names[static_cast<std::size_t>(style)];
 }
 
 bool completes_piece(const WalJob& job, std::uint64_t ended) noexcept {

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <algorithm>
+#include <array>
 #include <string>
 #include <utility>
 
+#include <promtact/base/text/format.hpp>
 #include <promtact/gates/format.hpp>
 
 #include "responder_internal.hpp"
@@ -21,19 +23,10 @@ Message reply_to(const Message& request, const Values& values) {
     return reply;
 }
 
-std::string_view ending_text(Ending ending) {
-    switch (ending) {
-    case Ending::silent:
-        return "the writer fell silent";
-    case Ending::stopped:
-        return "the writer stopped";
-    case Ending::disk_failed:
-        return "the writer's disk failed";
-    case Ending::closed:
-        return "the writer's host closed the connection";
-    }
-    return {};
-}
+// By Ending.
+constexpr std::array ending_texts{
+    "the writer fell silent", "the writer stopped", "the writer's disk failed",
+    "the writer's host closed the connection"};
 
 } // namespace
 
@@ -125,9 +118,8 @@ Ledger* Responder::ledger_of(const Conversation& from) {
 void Responder::close_ledger(Conversation& from, Ending ending) {
     if (Ledger* const ledger = ledger_of(from)) {
         ledger->ending = ending;
-        log_(
-            "plug pull: " + std::string(ending_text(ending)) + " after " + grouped(ledger->blocks) +
-            " blocks");
+        const char* const text = ending_texts[static_cast<std::size_t>(ending)];
+        log_(format_text("plug pull: {} after {} blocks", text, grouped(ledger->blocks)));
     }
     from.run = 0;
 }

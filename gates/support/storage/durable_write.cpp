@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <cerrno>
 #include <chrono>
-#include <iterator>
 #include <optional>
 #include <thread>
 #include <utility>
@@ -16,6 +15,7 @@
 #include <promtact/gates/origin.hpp>
 #include <promtact/uring/block_writer.hpp>
 
+#include "body_internal.hpp"
 #include "direct_target_internal.hpp"
 #include "durable_write_internal.hpp"
 #include "flush_evidence_internal.hpp"
@@ -31,11 +31,6 @@ using Clock = std::chrono::steady_clock;
 using uring::WriteMode;
 
 constexpr std::uint32_t written_bytes = uring::block_bytes;
-
-std::uint64_t elapsed_ns(Clock::time_point start) {
-    return static_cast<std::uint64_t>(
-        std::chrono::duration_cast<std::chrono::nanoseconds>(Clock::now() - start).count());
-}
 
 // What the operations of all segments added up to.
 struct Tally {
@@ -65,7 +60,7 @@ Result<void> watch_idle(const DiskWatch& watch, std::uint64_t like_ns, FlushSegm
     PROMTACT_TRY_ASSIGN(const DiskTraffic before, watch.read());
     const auto start = Clock::now();
     std::this_thread::sleep_for(std::chrono::nanoseconds(ns));
-    segment.idle_ns = elapsed_ns(start);
+    segment.idle_ns = ns_since(start);
     PROMTACT_TRY_ASSIGN(const DiskTraffic after, watch.read());
     segment.idle_flushes = (after - before).flushes;
     return {};
@@ -94,7 +89,7 @@ Result<void> write_segment(
         PROMTACT_TRY(writer.write(first_byte + number * written_bytes));
         tally.writes.record(timer.stop());
     } while (++segment.operations < plan.operations_per_segment && Clock::now() < end);
-    segment.active_ns = elapsed_ns(start);
+    segment.active_ns = ns_since(start);
     PROMTACT_TRY_ASSIGN(const DiskTraffic after, traffic_of(watch));
     segment.active_flushes = (after - before).flushes;
     tally.traffic += after - before;
@@ -314,8 +309,9 @@ Result<void> require_durable_space(const GateContext& context) {
     return require_space(context, bytes + 2 * log, std::max(bytes, log));
 }
 
-Result<GateReport>
-run_durable_writes(const GateContext& context, DurableTarget target, WriteMode mode) {
+Result<GateReport> run_durable_writes(const GateContext& context, DurableTarget target) {
+    // The sabotage: no flush, everything else alike.
+    const WriteMode mode = context.sabotaged() ? WriteMode::write_only : WriteMode::separate;
     const Watch watch = watch_below(target);
     const std::uint64_t blocks = durable_plan(context).operations();
     TimedTarget timed{
@@ -337,9 +333,8 @@ run_durable_writes(const GateContext& context, DurableTarget target, WriteMode m
         watch && target.not_durable.empty() ? find_hidden_cache(*watch) : std::nullopt;
     GateReport report =
         hidden ? withheld(*hidden) : check_flushes(target, watch, tally, writer.syncs());
-    std::ranges::move(
-        parameters_of(target, watch, writer, tally), std::back_inserter(report.parameters));
-    report.parameters.push_back({"sample", std::string(to_string(context.options().sample))});
+    report.parameters.append_range(parameters_of(target, watch, writer, tally));
+    report.parameters.push_back(sample_parameter(context));
     report.parameters.push_back({"write_mode", std::string(to_string(mode))});
     report.parameters.push_back({"flushes", report.summary});
     context.step("close the writer");

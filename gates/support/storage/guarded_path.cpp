@@ -59,7 +59,7 @@ void remove_directory(const char* path) {
 }
 
 // Only calls that are safe between fork and exec.
-[[noreturn]] void guard(const char* path, GuardedPath::Kind kind, int alive) {
+[[noreturn]] void guard(const char* path, int alive) {
     static_cast<void>(::setsid());
     for (const int signal : {SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGPIPE})
         static_cast<void>(::signal(signal, SIG_IGN));
@@ -70,17 +70,13 @@ void remove_directory(const char* path) {
     char byte = 0;
     while (::read(0, &byte, 1) < 0 && errno == EINTR) {
     }
-    if (kind == GuardedPath::Kind::directory) {
-        remove_directory(path);
-    } else {
-        static_cast<void>(::unlink(path));
-    }
+    remove_directory(path);
     ::_exit(0);
 }
 
 } // namespace
 
-Result<GuardedPath> GuardedPath::watch(std::filesystem::path path, Kind kind) {
+Result<GuardedPath> GuardedPath::watch(std::filesystem::path path) {
     PROMTACT_TRY_ASSIGN(auto pipe, make_pipe());
     auto& [child_end, alive] = pipe;
     PROMTACT_TRY_ASSIGN(auto standing_pipe, make_pipe());
@@ -89,7 +85,7 @@ Result<GuardedPath> GuardedPath::watch(std::filesystem::path path, Kind kind) {
     if (pid < 0) return Error::from_errno(errno, "fork a guard for " + path.string());
     if (pid == 0) {
         ::close(alive.release()); // or it would wait for itself
-        guard(path.c_str(), kind, child_end.get());
+        guard(path.c_str(), child_end.get());
     }
     // Until the guard has left our process group, killing the group would take it along.
     guard_end.reset();

@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// A file or directory that needs a name, and yet must not outlive a process killed at any moment.
+// A directory that needs a name, and yet must not outlive a process killed at any moment.
 #pragma once
 
-#include <cstdint>
 #include <filesystem>
 
 #include <sys/types.h>
@@ -14,15 +13,14 @@
 
 namespace promtact::gates {
 
-/// Keeps a child process that removes the path as soon as this process is gone, however it went; a
-/// directory with the files in it. The child stands in a session of its own, so that signals to our
-/// process group spare it, and holds none of our descriptors.
+/// Keeps a child process that removes the directory and its files as soon as this process is gone,
+/// however it went. The child stands in a session of its own, so that signals to our process group
+/// spare it, and holds none of our descriptors.
 class GuardedPath {
   public:
-    enum class Kind : std::uint8_t { file, directory };
     /// Requires: this process has one thread. Errors: of pipe(2) and fork(2). The path itself is
     /// not created.
-    static Result<GuardedPath> watch(std::filesystem::path path, Kind kind = Kind::file);
+    static Result<GuardedPath> watch(std::filesystem::path path);
 
     GuardedPath(GuardedPath&& other) noexcept;
     GuardedPath& operator=(GuardedPath&&) = delete;

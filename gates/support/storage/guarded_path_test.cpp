@@ -21,7 +21,7 @@ class GuardedPathTest : public ::testing::Test {
   protected:
     ~GuardedPathTest() override {
         std::error_code ignored;
-        fs::remove(path_, ignored);
+        fs::remove_all(path_, ignored);
     }
     [[nodiscard]] bool vanishes() const {
         const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(2);
@@ -39,8 +39,9 @@ TEST_F(GuardedPathTest, IsGoneWhenTheGuardEnds) {
     {
         auto guarded = GuardedPath::watch(path_);
         ASSERT_TRUE(guarded);
-        std::ofstream(path_) << "x";
-        ASSERT_TRUE(fs::exists(path_));
+        fs::create_directory(path_);
+        std::ofstream(path_ / "file") << "x";
+        ASSERT_TRUE(fs::exists(path_ / "file"));
     }
     EXPECT_FALSE(fs::exists(path_));
 }
@@ -50,11 +51,12 @@ TEST_F(GuardedPathTest, IsGoneAfterItsOwnersWholeGroupWasKilled) {
     if (child == 0) {
         static_cast<void>(::setpgid(0, 0));
         const auto guarded = GuardedPath::watch(path_);
-        std::ofstream(path_) << "x";
+        fs::create_directory(path_);
+        std::ofstream(path_ / "file") << "x";
         for (;;)
             ::pause();
     }
-    while (!fs::exists(path_))
+    while (!fs::exists(path_ / "file"))
         std::this_thread::sleep_for(std::chrono::milliseconds(1));
     ASSERT_EQ(::kill(-child, SIGKILL), 0);
     ASSERT_EQ(::waitpid(child, nullptr, 0), child);

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
+#include <deque>
+#include <fstream>
 
 #include <promtact/base/clock.hpp>
 #include <promtact/base/os/sys.hpp>
@@ -57,6 +59,17 @@ make_node_storage(const std::filesystem::path& parent, const std::string& disk_u
     }
     PROMTACT_TRY_ASSIGN(TempDirectory directory, TempDirectory::create(place));
     return NodeStorage{std::move(directory), std::move(remark)};
+}
+
+void quote_log(
+    const std::filesystem::path& directory, const std::string& name, GateReport& report) {
+    std::ifstream log(directory / name);
+    std::deque<std::string> tail;
+    for (std::string line; std::getline(log, line);) {
+        tail.push_back(name + ": " + line);
+        if (tail.size() > 10) tail.pop_front();
+    }
+    report.notes.append_range(tail);
 }
 
 } // namespace promtact::gates

@@ -7,6 +7,7 @@
 #include <filesystem>
 #include <string>
 
+#include <promtact/gates/gate.hpp>
 #include <promtact/gates/temp_directory.hpp>
 
 namespace promtact::gates {
@@ -23,5 +24,9 @@ struct NodeStorage {
 /// Errors: those of writing; unsupported (the disk is slow and /dev/shm has no room)
 Result<NodeStorage>
 make_node_storage(const std::filesystem::path& parent, const std::string& disk_user = {});
+
+/// Adds the last 10 lines of a node's log to the notes, because the log is deleted with its
+/// directory.
+void quote_log(const std::filesystem::path& directory, const std::string& name, GateReport& report);
 
 } // namespace promtact::gates

@@ -6,8 +6,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-#include <promtact/base/file_storage.hpp>
-
+#include "append_log_internal.hpp"
 #include "sync_writer_internal.hpp"
 
 namespace promtact::gates {
@@ -30,9 +29,7 @@ Result<SyncWriter> SyncWriter::open(UniqueFd file, uring::WriteMode mode) {
 
 Result<void> SyncWriter::write(std::uint64_t offset) {
     if (ring_) return ring_->durable_write(offset, block());
-    const std::int64_t written = transfer_at(file_.get(), IoKind::write, block(), offset);
-    if (written < 0) return Error::from_errno(static_cast<int>(-written), "pwrite");
-    if (written != uring::block_bytes) return Error{Errc::short_write, 0, "pwrite"};
+    PROMTACT_TRY(write_whole(file_.get(), block(), offset));
     if (mode_ == uring::WriteMode::write_only) return {};
     if (::fdatasync(file_.get()) != 0) return Error::from_errno(errno, "fdatasync");
     ++syncs_;

@@ -108,16 +108,14 @@ void add_timed_totals(
     const TimedWrite slowest = std::max(
         {overwrites.slowest, appends.slowest, dsync.slowest},
         [](TimedWrite a, TimedWrite b) { return a.took_ns < b.took_ns; });
-    list.push_back({"slowest_write", "ns", "of any pattern", Scalar{slowest.took_ns}});
-    list.push_back(
-        {"slowest_write_cpu_wait", "ns", "run-queue time during that write",
-         Scalar{slowest.cpu_wait_ns}});
-    list.push_back(
-        {"slowest_write_pause", "ns", "lateness of a sleeping thread during that write",
-         Scalar{slowest.paused_ns}});
-    list.push_back(
-        {"dsync_p50", "ns", "4 KiB overwrites by pwrite with O_DSYNC",
-         Scalar{dsync.latency.p50()}});
+    const auto add = [&](const char* name, const char* method, std::uint64_t ns) {
+        list.push_back({name, "ns", method, Scalar{ns}});
+    };
+    add("slowest_write", "of any pattern", slowest.took_ns);
+    add("slowest_write_cpu_wait", "run-queue time during that write", slowest.cpu_wait_ns);
+    add("slowest_write_pause", "lateness of a sleeping thread during that write",
+        slowest.paused_ns);
+    add("dsync_p50", "4 KiB overwrites by pwrite with O_DSYNC", dsync.latency.p50());
     list.push_back(
         {"dsync_throughput", "operations_per_second",
          "those writes divided by the sum of their latencies", Scalar{dsync.per_second()}});

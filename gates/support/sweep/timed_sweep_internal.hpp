@@ -12,7 +12,7 @@
 #include <promtact/gates/resource_limits.hpp>
 #include <promtact/sim/sweep.hpp>
 
-#include "scalar_internal.hpp"
+#include "body_internal.hpp"
 
 namespace promtact::gates {
 
@@ -54,8 +54,7 @@ run_sweep_gate(const GateContext& context, const sim::Protocol& protocol, const 
              .jobs = worker_processes()});
     };
     GateReport report{.verdict = Verdict::pass};
-    report.parameters = {
-        {"seeds", plan.seeds}, {"sample", std::string(to_string(context.options().sample))}};
+    report.parameters = {{"seeds", plan.seeds}, sample_parameter(context)};
     const auto failed = [&report](const sim::SweepReport& found) {
         if (found.verdict() == engine::Verdict::pass) return false;
         report.verdict = Verdict::fail;
