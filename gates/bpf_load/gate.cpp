@@ -4,8 +4,6 @@
 // Loads the fault programs through the verifier, sees that the kernel compiled them, that they
 // share one policy map, that what is written into it is read back, that their decisions are the
 // model's, and that unloading leaves no program.
-#include "gate.hpp"
-
 #include <algorithm>
 #include <array>
 #include <chrono>
@@ -16,6 +14,7 @@
 #include <promtact/gates/runner.hpp>
 
 #include "body_internal.hpp"
+#include "declarations_internal.hpp"
 
 namespace promtact::gates {
 namespace {

@@ -6,7 +6,7 @@
 
 #include <promtact/ebpf/fault_program.hpp>
 
-#include "gate.hpp"
+#include "declarations_internal.hpp"
 #include "testing/gate_suite.hpp"
 
 namespace promtact::gates {

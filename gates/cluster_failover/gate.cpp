@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include "cluster_failover/gate.hpp"
-
 #include <promtact/base/text/format.hpp>
 #include <promtact/cluster/local_cluster.hpp>
 #include <promtact/cluster/writers.hpp>
@@ -9,6 +7,7 @@
 #include <promtact/service/backup.hpp>
 
 #include "body_internal.hpp"
+#include "declarations_internal.hpp"
 #include "support/storage/node_storage_internal.hpp"
 
 namespace promtact::gates {

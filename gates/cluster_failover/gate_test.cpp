@@ -8,7 +8,7 @@
 #include <promtact/base/os/sys.hpp>
 #include <promtact/cluster/local_cluster.hpp>
 
-#include "cluster_failover/gate.hpp"
+#include "declarations_internal.hpp"
 #include "support/storage/node_storage_internal.hpp"
 #include "test_paths.hpp"
 #include "testing/gate_suite.hpp"

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include "crash_images/gate.hpp"
-
 #include <memory>
 #include <string>
 #include <unordered_set>
@@ -11,6 +9,7 @@
 #include <promtact/wal/fault_storage.hpp>
 
 #include "body_internal.hpp"
+#include "declarations_internal.hpp"
 
 namespace promtact::gates {
 namespace {

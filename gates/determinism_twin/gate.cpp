@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include "determinism_twin/gate.hpp"
-
 #include <chrono>
 #include <memory>
 #include <string>
@@ -12,6 +10,7 @@
 #include <promtact/sim/twin.hpp>
 
 #include "body_internal.hpp"
+#include "declarations_internal.hpp"
 
 #include <paxos/cluster.hpp>
 

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include "direct_io/gate.hpp"
-
 #include <algorithm>
 #include <array>
 #include <cerrno>
@@ -17,6 +15,7 @@
 #include <promtact/uring/direct_file.hpp>
 
 #include "body_internal.hpp"
+#include "declarations_internal.hpp"
 #include "support/storage/direct_target_internal.hpp"
 #include "support/storage/sync_writer_internal.hpp"
 

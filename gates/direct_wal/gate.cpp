@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include "direct_wal/gate.hpp"
-
 #include <algorithm>
 #include <memory>
 #include <optional>
@@ -19,6 +17,7 @@
 #include <promtact/wal/scan.hpp>
 
 #include "body_internal.hpp"
+#include "declarations_internal.hpp"
 #include "support/storage/direct_target_internal.hpp"
 #include "support/storage/guarded_path_internal.hpp"
 

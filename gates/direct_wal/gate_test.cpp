@@ -2,7 +2,7 @@
 // Copyright the Promtact authors
 #include <gmock/gmock.h>
 
-#include "direct_wal/gate.hpp"
+#include "declarations_internal.hpp"
 #include "support/storage/storage_gate_test_internal.hpp"
 
 namespace promtact::gates {

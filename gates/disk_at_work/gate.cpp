@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include "disk_at_work/gate.hpp"
-
 #include <algorithm>
 #include <optional>
 #include <string>
@@ -14,6 +12,7 @@
 #include <promtact/gates/format.hpp>
 #include <promtact/gates/storage_stack.hpp>
 
+#include "declarations_internal.hpp"
 #include "disk_at_work/ramp_internal.hpp"
 #include "disk_at_work/report_internal.hpp"
 #include "disk_at_work/rules_internal.hpp"

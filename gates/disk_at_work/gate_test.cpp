@@ -7,7 +7,7 @@
 
 #include <promtact/gates/bulk_io.hpp>
 
-#include "disk_at_work/gate.hpp"
+#include "declarations_internal.hpp"
 #include "disk_at_work/ramp_internal.hpp"
 #include "disk_at_work/rules_internal.hpp"
 #include "framework/limits/checklist_internal.hpp"

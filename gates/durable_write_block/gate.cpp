@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include "durable_write_block/gate.hpp"
-
 #include <optional>
 #include <utility>
 
@@ -11,6 +9,7 @@
 #include <promtact/base/storage/destroy_guard.hpp>
 #include <promtact/base/storage/loop_device.hpp>
 
+#include "declarations_internal.hpp"
 #include "support/storage/direct_target_internal.hpp"
 #include "support/storage/durable_write_internal.hpp"
 

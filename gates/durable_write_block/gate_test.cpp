@@ -4,7 +4,7 @@
 
 #include <promtact/base/storage/loop_device.hpp>
 
-#include "durable_write_block/gate.hpp"
+#include "declarations_internal.hpp"
 #include "support/storage/storage_gate_test_internal.hpp"
 
 namespace promtact::gates {

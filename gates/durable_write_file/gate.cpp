@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include "durable_write_file/gate.hpp"
-
 #include <fcntl.h>
 
 #include <promtact/gates/storage_stack.hpp>
 #include <promtact/gates/synced_file.hpp>
 
+#include "declarations_internal.hpp"
 #include "framework/verdict/unseen_flushes_internal.hpp"
 #include "support/storage/direct_target_internal.hpp"
 #include "support/storage/durable_write_internal.hpp"

@@ -5,7 +5,7 @@
 #include <promtact/gates/disk_verdict.hpp>
 
 #include "confined.hpp"
-#include "durable_write_file/gate.hpp"
+#include "declarations_internal.hpp"
 #include "support/storage/storage_gate_test_internal.hpp"
 
 namespace promtact::gates {

@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include "hardware_health/gate.hpp"
-
 #include <algorithm>
 #include <vector>
 
 #include <promtact/base/counted.hpp>
 #include <promtact/base/text.hpp>
 
+#include "declarations_internal.hpp"
 #include "framework/limits/checklist_internal.hpp"
 #include "hardware_health/rules_internal.hpp"
 #include "support/storage/direct_target_internal.hpp"

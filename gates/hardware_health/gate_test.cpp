@@ -9,10 +9,10 @@
 #include <promtact/base/choice.h>
 #include <promtact/base/text/format.hpp>
 
+#include "declarations_internal.hpp"
 #include "fake_system.hpp"
 #include "framework/host/disk_users_internal.hpp"
 #include "framework/limits/checklist_internal.hpp"
-#include "hardware_health/gate.hpp"
 #include "hardware_health/rules_internal.hpp"
 #include "support/storage/flush_evidence_internal.hpp"
 #include "support/storage/storage_gate_test_internal.hpp"

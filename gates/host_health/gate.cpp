@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include "host_health/gate.hpp"
-
 #include <algorithm>
 #include <vector>
 
 #include <promtact/gates/format.hpp>
 #include <promtact/gates/storage_stack.hpp>
 
+#include "declarations_internal.hpp"
 #include "framework/limits/checklist_internal.hpp"
 #include "framework/limits/rules_internal.hpp"
 #include "hardware_health/links_internal.hpp"

@@ -13,9 +13,9 @@
 #include <promtact/gates/runner.hpp>
 
 #include "confined.hpp"
+#include "declarations_internal.hpp"
 #include "framework/limits/checklist_internal.hpp"
 #include "framework/limits/rules_internal.hpp"
-#include "host_health/gate.hpp"
 #include "temporary_directory.hpp"
 
 namespace promtact::gates::host_health {

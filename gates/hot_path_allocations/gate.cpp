@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include "hot_path_allocations/gate.hpp"
-
 #include <array>
 #include <string>
 
@@ -9,6 +7,7 @@
 #include <promtact/raft/testing/instant_group.hpp>
 
 #include "body_internal.hpp"
+#include "declarations_internal.hpp"
 #include "hot_path_allocations/counting_new.hpp"
 
 namespace promtact::gates {

@@ -5,8 +5,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "declarations_internal.hpp"
 #include "hot_path_allocations/counting_new.hpp"
-#include "hot_path_allocations/gate.hpp"
 #include "testing/gate_suite.hpp"
 
 namespace promtact::gates {

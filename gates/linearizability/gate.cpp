@@ -2,8 +2,6 @@
 // Copyright the Promtact authors
 //
 // Runs promtactd under a partition, a leader kill, loss and delay, and checks the clients' history.
-#include "gate.hpp"
-
 #include <algorithm>
 #include <array>
 
@@ -13,6 +11,7 @@
 #include <promtact/cluster/local_cluster.hpp>
 
 #include "body_internal.hpp"
+#include "declarations_internal.hpp"
 #include "support/network/testbed_internal.hpp"
 #include "support/storage/node_storage_internal.hpp"
 

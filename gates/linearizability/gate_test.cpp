@@ -7,7 +7,7 @@
 #include <promtact/base/error_text.hpp>
 #include <promtact/cluster/local_cluster.hpp>
 
-#include "gate.hpp"
+#include "declarations_internal.hpp"
 #include "temporary_directory.hpp"
 #include "test_paths.hpp"
 

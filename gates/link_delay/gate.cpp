@@ -3,8 +3,6 @@
 //
 // Delays one link and checks that its round trip, and no other, grows by that much. It measures the
 // TAP relay that chaos runs use, and also netem where the kernel has it.
-#include "gate.hpp"
-
 #include <array>
 #include <chrono>
 #include <cstring>
@@ -20,6 +18,7 @@
 #include <promtact/netns/udp_socket.hpp>
 
 #include "body_internal.hpp"
+#include "declarations_internal.hpp"
 #include "delay_internal.hpp"
 #include "support/network/testbed_internal.hpp"
 

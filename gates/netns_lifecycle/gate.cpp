@@ -3,8 +3,6 @@
 //
 // Makes namespaces and links, uses them, takes them away in both possible ways, and looks from the
 // far end of the link and at the host whether they are gone.
-#include "gate.hpp"
-
 #include <array>
 #include <cstring>
 #include <optional>
@@ -17,6 +15,7 @@
 #include <promtact/netns/udp_socket.hpp>
 
 #include "body_internal.hpp"
+#include "declarations_internal.hpp"
 #include "support/network/testbed_internal.hpp"
 
 namespace promtact::gates {

@@ -4,7 +4,7 @@
 
 #include <promtact/netns/leak_audit.hpp>
 
-#include "gate.hpp"
+#include "declarations_internal.hpp"
 #include "testing/gate_suite.hpp"
 
 namespace promtact::gates {

@@ -4,8 +4,6 @@
 // Puts the fault programs on a link between two namespaces and holds every packet to the model:
 // none, ten percent and all lost at either hook, partitions, damage that is detected and damage
 // that is not, and an untouched link beside it.
-#include "gate.hpp"
-
 #include <array>
 #include <chrono>
 
@@ -14,6 +12,7 @@
 #include <promtact/netns/fabric.hpp>
 
 #include "body_internal.hpp"
+#include "declarations_internal.hpp"
 #include "flow_internal.hpp"
 
 namespace promtact::gates::packet_fault {

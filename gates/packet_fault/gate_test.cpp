@@ -6,8 +6,8 @@
 
 #include <promtact/netns/leak_audit.hpp>
 
+#include "declarations_internal.hpp"
 #include "flow_internal.hpp"
-#include "gate.hpp"
 #include "testing/gate_suite.hpp"
 
 namespace promtact::gates {

@@ -2,8 +2,6 @@
 // Copyright the Promtact authors
 //
 // Measures the path to each --peer. The summary turns the result into Raft timing.
-#include "gate.hpp"
-
 #include <algorithm>
 #include <array>
 #include <cerrno>
@@ -17,6 +15,7 @@
 #include <promtact/gates/network_summary.hpp>
 
 #include "address_owners_internal.hpp"
+#include "declarations_internal.hpp"
 #include "hardware_health/links_internal.hpp"
 #include "path_internal.hpp"
 #include "reach_internal.hpp"

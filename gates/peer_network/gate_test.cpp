@@ -27,8 +27,8 @@
 #include <promtact/gates/runner.hpp>
 
 #include "address_owners_internal.hpp"
+#include "declarations_internal.hpp"
 #include "exchanges_internal.hpp"
-#include "gate.hpp"
 #include "heartbeats_internal.hpp"
 #include "path_internal.hpp"
 #include "testing/listener_fixture_internal.hpp"

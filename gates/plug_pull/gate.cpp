@@ -2,8 +2,6 @@
 // Copyright the Promtact authors
 //
 // Compares the disk with the ledger that a listener kept while the power was cut.
-#include "gate.hpp"
-
 #include <algorithm>
 #include <array>
 #include <string>
@@ -14,6 +12,7 @@
 #include <promtact/gates/disk_fingerprint.hpp>
 #include <promtact/gates/format.hpp>
 
+#include "declarations_internal.hpp"
 #include "files_internal.hpp"
 #include "framework/verdict/unseen_flushes_internal.hpp"
 #include "support/peer/session_internal.hpp"

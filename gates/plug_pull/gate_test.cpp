@@ -17,8 +17,8 @@
 #include <promtact/base/error_text.hpp>
 #include <promtact/catalog/plug_pull.hpp>
 
+#include "declarations_internal.hpp"
 #include "files_internal.hpp"
-#include "gate.hpp"
 #include "temporary_directory.hpp"
 #include "testing/listener_fixture_internal.hpp"
 #include "verify_internal.hpp"

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include "power_cut/gate.hpp"
-
 #include <algorithm>
 #include <array>
 
@@ -11,6 +9,7 @@
 #include <promtact/gates/temp_directory.hpp>
 
 #include "body_internal.hpp"
+#include "declarations_internal.hpp"
 #include "power_cut/subjects_internal.hpp"
 #include "support/storage/node_storage_internal.hpp"
 

@@ -20,7 +20,7 @@
 #include <promtact/gates/temp_directory.hpp>
 #include <promtact/wal/format.hpp>
 
-#include "power_cut/gate.hpp"
+#include "declarations_internal.hpp"
 #include "power_cut/subjects_internal.hpp"
 #include "temporary_directory.hpp"
 #include "test_paths.hpp"

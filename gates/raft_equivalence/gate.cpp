@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include "raft_equivalence/gate.hpp"
-
 #include <string>
 
 #include <promtact/base/text/format.hpp>
 #include <promtact/equivalence/equivalence.hpp>
 
 #include "body_internal.hpp"
+#include "declarations_internal.hpp"
 
 namespace promtact::gates {
 namespace {

@@ -3,7 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "raft_equivalence/gate.hpp"
+#include "declarations_internal.hpp"
 #include "testing/gate_suite.hpp"
 
 namespace promtact::gates {

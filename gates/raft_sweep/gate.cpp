@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include "raft_sweep/gate.hpp"
-
 #include <promtact/raft_sim/protocol.hpp>
 
+#include "declarations_internal.hpp"
 #include "support/sweep/timed_sweep_internal.hpp"
 
 namespace promtact::gates {

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include "seed_sweep/gate.hpp"
-
+#include "declarations_internal.hpp"
 #include "support/sweep/timed_sweep_internal.hpp"
 
 #include <paxos/protocol.hpp>

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include "storage_faults/gate.hpp"
-
 #include <array>
 #include <cerrno>
 #include <string>
@@ -14,6 +12,7 @@
 #include <promtact/uring/direct_file.hpp>
 
 #include "body_internal.hpp"
+#include "declarations_internal.hpp"
 #include "storage_faults/session_internal.hpp"
 #include "support/storage/direct_target_internal.hpp"
 #include "support/storage/guarded_path_internal.hpp"

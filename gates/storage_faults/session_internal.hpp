@@ -27,13 +27,13 @@ class Session {
     [[nodiscard]] std::uint64_t struck() const { return faults_.struck(0); }
     [[nodiscard]] wal::LogCore& log() noexcept { return log_; }
 
-    /// Drives the log until it is ready, refused or poisoned. False: not within five seconds
+    /// Drives the log until it is ready, refused or poisoned. False: not within 20 s
     [[nodiscard]] bool settle();
     /// Adds a record whose content follows from its LSN. Errors: those of LogCore::append()
     Result<wal::Lsn> append();
-    /// Drives the log until everything appended has an outcome. False: not within five seconds
+    /// Drives the log until everything appended has an outcome. False: not within 20 s
     [[nodiscard]] bool drain();
-    /// Drives the log until it has nothing to do. False: not within five seconds
+    /// Drives the log until it has nothing to do. False: not within 20 s
     [[nodiscard]] bool rest();
     /// Highest LSN reported durable.
     [[nodiscard]] wal::Lsn acknowledged() const noexcept { return acknowledged_; }

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include "tla_model/gate.hpp"
-
 #include <string>
 
 #include <promtact/base/host/control_groups.hpp>
@@ -9,6 +7,7 @@
 #include <promtact/tla/runner.hpp>
 
 #include "body_internal.hpp"
+#include "declarations_internal.hpp"
 
 namespace promtact::gates {
 namespace {

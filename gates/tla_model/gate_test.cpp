@@ -7,8 +7,8 @@
 
 #include <promtact/tla/runner.hpp>
 
+#include "declarations_internal.hpp"
 #include "testing/gate_suite.hpp"
-#include "tla_model/gate.hpp"
 
 namespace promtact::gates {
 namespace {

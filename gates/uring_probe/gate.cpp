@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include "uring_probe/gate.hpp"
-
 #include <algorithm>
 #include <array>
 #include <cerrno>
@@ -14,6 +12,7 @@
 #include <promtact/uring/features.hpp>
 #include <promtact/uring/ring.hpp>
 
+#include "declarations_internal.hpp"
 #include "support/storage/direct_target_internal.hpp"
 
 namespace promtact::gates {

@@ -2,8 +2,8 @@
 // Copyright the Promtact authors
 #include <gmock/gmock.h>
 
+#include "declarations_internal.hpp"
 #include "support/storage/storage_gate_test_internal.hpp"
-#include "uring_probe/gate.hpp"
 
 namespace promtact::gates {
 namespace {

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include "wal_throughput/gate.hpp"
-
 #include <string>
 
 #include <unistd.h>
@@ -15,6 +13,7 @@
 #include <promtact/wal/log.hpp>
 
 #include "body_internal.hpp"
+#include "declarations_internal.hpp"
 #include "support/storage/direct_target_internal.hpp"
 #include "support/storage/guarded_path_internal.hpp"
 #include "wal_throughput/same_cpu_internal.hpp"

@@ -5,8 +5,8 @@
 // else; a test run shares it.
 #include <gmock/gmock.h>
 
+#include "declarations_internal.hpp"
 #include "support/storage/storage_gate_test_internal.hpp"
-#include "wal_throughput/gate.hpp"
 
 namespace promtact::gates {
 namespace {

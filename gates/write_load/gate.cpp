@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include "write_load/gate.hpp"
-
 #include <algorithm>
 #include <map>
 #include <thread>
@@ -13,6 +11,7 @@
 #include <promtact/gates/bulk_io.hpp>
 #include <promtact/gates/storage_stack.hpp>
 
+#include "declarations_internal.hpp"
 #include "framework/limits/checklist_internal.hpp"
 #include "support/storage/direct_target_internal.hpp"
 #include "watch/gate_trace_internal.hpp"

@@ -1,14 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-
 #include <sys/resource.h>
 
 #include <gmock/gmock.h>
 
 #include <promtact/gates/bulk_io.hpp>
 
+#include "declarations_internal.hpp"
 #include "support/storage/storage_gate_test_internal.hpp"
-#include "write_load/gate.hpp"
 #include "write_load/workload_internal.hpp"
 
 namespace promtact::gates::load_gate {

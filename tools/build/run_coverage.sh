@@ -18,7 +18,7 @@ if [[ ${1-} == service ]]; then
     --strategy swarm --faults 3 --seeds "${2:-500}" --twin-every 0
   # The excluded files call the operating system; the simulator has its own Host in their place.
   gcovr --root . --filter 'raft/service/(disk|machine|replica)/' --exclude-throw-branches --print-summary --txt - \
-    --exclude '.*/disk/(host|capacity|empty_directory|plain_files|private_tmp|thread_storage)\.cpp' "$objects"
+    --exclude '.*/disk/(host|capacity|plain_files|private_tmp|thread_storage)\.cpp' "$objects"
   exit
 elif (($#)); then
   echo "usage: run_coverage.sh [service [SEEDS]]" >&2

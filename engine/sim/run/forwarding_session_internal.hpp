@@ -4,6 +4,7 @@
 // The base of a session that adds a verdict of its own to another.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <utility>
 
@@ -15,6 +16,8 @@ class ForwardingSession : public Session {
   public:
     explicit ForwardingSession(std::unique_ptr<Session> inner) : inner_(std::move(inner)) {}
 
+    bool step() override { return inner_->step(); }
+    void finish(const std::function<bool()>& give_up) override { inner_->finish(give_up); }
     [[nodiscard]] const std::optional<engine::Stop>& stop() const final {
         return stop_ ? stop_ : inner_->stop();
     }

@@ -14,7 +14,7 @@
 #include <promtact/block/volume.hpp>
 #include <promtact/gates/disk_verdict.hpp>
 
-#include "durable_write_file/gate.hpp"
+#include "declarations_internal.hpp"
 #include "temporary_directory.hpp"
 
 namespace promtact::gates {

@@ -132,9 +132,7 @@ def includes(source):
 
 def qualified_folders(tree, gate):
     """The folders a gate names in GateInfo::qualifies."""
-    for path in (f"gates/{gate}/gate.cpp", f"gates/{gate}/gate.hpp"):
-        if not tree.exists(path):
-            continue
+    if tree.exists(path := f"gates/{gate}/gate.cpp"):
         found = re.search(r"qualif\w*[^;]*?\{([^}]*)\}", tree.file(path).code_with_strings)
         if found:
             return set(re.findall(r'"(\w+)[\w/.]*"', found.group(1)))
