@@ -18,9 +18,8 @@ const GateRecord* find_record(const Campaign& campaign, std::string_view id) {
 
 std::uint64_t thousandths(const Ratio& ratio) {
     if (ratio.denominator == 0) return 0;
-    const std::uint64_t whole = ratio.numerator / ratio.denominator;
-    const std::uint64_t rest = ratio.numerator % ratio.denominator;
-    return whole * 1000 + rest / std::max<std::uint64_t>(1, ratio.denominator / 1000);
+    __extension__ using Wide = unsigned __int128;
+    return static_cast<std::uint64_t>(Wide{ratio.numerator} * 1000 / ratio.denominator);
 }
 
 struct Figure {

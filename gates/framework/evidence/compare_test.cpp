@@ -37,6 +37,13 @@ TEST(Compare, ShowsRatiosAndWhatMakesThemDoubtful) {
     EXPECT_TRUE(read_json(comparison_json(*a, *b, comparison), "x"));
 }
 
+TEST(Compare, KeepsTheValueOfARatioOfSmallNumbers) {
+    Campaign campaign;
+    campaign.records.push_back(fakes::good_record(1));
+    campaign.records[0].measurements = {{"share", "ratio", "counted", Ratio{1, 2}}};
+    EXPECT_EQ(compare_campaigns(campaign, campaign).figures.at(0).a, 500U);
+}
+
 TEST(Compare, NamesWhatOneCampaignLacks) {
     Tree tree;
     const CampaignName first = tree.add(1000);

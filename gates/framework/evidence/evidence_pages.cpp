@@ -1,15 +1,35 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// STATUS.md and the figures block of the README.
+// STATUS.md and the generated blocks of the README.
 #include <algorithm>
 
+#include <promtact/base/text/format.hpp>
 #include <promtact/gates/format.hpp>
 #include <promtact/gates/text_table.hpp>
 
 #include "evidence_pages_internal.hpp"
 
 namespace promtact::gates {
+namespace {
+
+Result<std::string> with_block(
+    std::string_view readme, std::pair<std::string_view, std::string_view> markers,
+    std::string_view block) {
+    const auto [first, last] = markers;
+    const auto begin = readme.find(first);
+    const auto end = readme.find(last);
+    const bool once = begin == readme.rfind(first) && end == readme.rfind(last);
+    if (!once || end == std::string_view::npos || end < begin) {
+        return Error{
+            Errc::format, 0,
+            format_text("README.md needs one line {} and after it one line {}", first, last)};
+    }
+    return format_text(
+        "{}\n\n{}\n{}", readme.substr(0, begin + first.size()), block, readme.substr(end));
+}
+
+} // namespace
 
 std::string status_page(const Evidence& evidence, std::span<const GateEntry> catalog) {
     const std::string text =
@@ -37,18 +57,10 @@ std::string status_page(const Evidence& evidence, std::span<const GateEntry> cat
 }
 
 Result<std::string> render_readme(const Evidence& evidence, std::string_view readme) {
-    const auto begin = readme.find(figures_begin);
-    const auto end = readme.find(figures_end);
-    const bool once = begin == readme.rfind(figures_begin) && end == readme.rfind(figures_end);
-    if (!once || end == std::string_view::npos || end < begin) {
-        return Error{
-            Errc::format, 0,
-            "README.md needs one line " + std::string(figures_begin) + " and after it one line " +
-                std::string(figures_end)};
-    }
-    PROMTACT_TRY_ASSIGN(const std::string block, headline_block(evidence));
-    return std::string(readme.substr(0, begin + figures_begin.size())) + "\n\n" + block + "\n" +
-           std::string(readme.substr(end));
+    PROMTACT_TRY_ASSIGN(const std::string figures, headline_block(evidence));
+    auto text = with_block(readme, {figures_begin, figures_end}, figures);
+    if (!text || !readme.contains(excerpt_begin)) return text;
+    return with_block(*text, {excerpt_begin, excerpt_end}, excerpt_block(evidence));
 }
 
 } // namespace promtact::gates

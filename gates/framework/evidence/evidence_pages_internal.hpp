@@ -38,6 +38,8 @@ std::string date_and_commit(const GateRecord& record);
 
 /// What stands between the README's markers.
 Result<std::string> headline_block(const Evidence& evidence);
+/// What the run with the first headline printed for the first 3 headlines, and its last line.
+std::string excerpt_block(const Evidence& evidence);
 
 /// First line of every generated page.
 std::string generated_banner();

@@ -15,6 +15,7 @@
 #include <promtact/base/text.hpp>
 #include <promtact/base/text/format.hpp>
 #include <promtact/gates/format.hpp>
+#include <promtact/gates/report_words.hpp>
 #include <promtact/gates/text_table.hpp>
 
 #include "evidence_files_internal.hpp"
@@ -27,6 +28,7 @@ namespace {
 constexpr const char* headlines_file = "results/headlines.json";
 constexpr std::string_view headlines_schema = "promtact.headlines/1";
 constexpr std::size_t headlines_max = 5;
+constexpr std::size_t excerpt_id_width = 20;
 
 /// A row of a benchmark with a target: the measurements NAME_ratio and NAME_ratio_min.
 struct Row {
@@ -245,6 +247,21 @@ shown_headlines(const Evidence& evidence, const std::vector<StandingResult>& res
     });
     headlines.resize(std::min(headlines.size(), headlines_max));
     return headlines;
+}
+
+std::string excerpt_block(const Evidence& evidence) {
+    const std::vector<StandingResult> results = across_hosts(hosts_of(evidence));
+    const std::vector<Headline> headlines = shown_headlines(evidence, results);
+    if (headlines.empty()) return std::string(nothing_yet);
+    const AcceptedCampaign* run = find_standing(results, headlines[0].result)->latest().accepted;
+    std::string lines;
+    for (const Headline& headline : std::span(headlines).first(std::min(headlines.size(), 3UZ))) {
+        for (const GateRecord& record : run->campaign.records)
+            if (record.id == headline.result) lines += result_line(record, excerpt_id_width) + "\n";
+    }
+    return format_text(
+        "```text\n{}…\n{}\n```\n\nThese lines are from [a recorded run](results/hosts/{}/{}).\n",
+        lines, accepted_verdict({&run, 1}).closing_line(), run->campaign.host, run->campaign.name);
 }
 
 Result<std::string> headline_block(const Evidence& evidence) {

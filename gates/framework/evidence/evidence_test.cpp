@@ -31,6 +31,24 @@ TEST(Evidence, ChecksCleanAfterRendering) {
     EXPECT_THAT(findings.notes, IsEmpty());
 }
 
+TEST(Evidence, TheReadmesExcerptFollowsTheRunThatItNames) {
+    Tree tree;
+    FakeHistory history;
+    tree.write(
+        "README.md",
+        tree.read("README.md") + std::string(excerpt_begin) + std::string(excerpt_end));
+    tree.add(1000);
+    tree.render(history);
+    const CampaignName later = tree.add(1500, [](GateRecord& one) { one.summary = "7 of 7"; });
+    EXPECT_THAT(tree.check(history).problems, testing::Contains(HasSubstr("README.md")));
+    tree.render(history);
+    EXPECT_THAT(
+        tree.read("README.md"),
+        AllOf(
+            testing::ContainsRegex("\nPASS +good +7 of 7 "), HasSubstr("\nThis host is "),
+            HasSubstr("run](results/hosts/test-host/" + later.campaign + ")")));
+}
+
 TEST(Evidence, APageMayLackAGateOnlyIfThatHasNoResult) {
     Tree tree;
     FakeHistory history;

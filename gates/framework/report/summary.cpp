@@ -2,6 +2,8 @@
 // Copyright the Promtact authors
 #include <algorithm>
 
+#include <promtact/base/text.hpp>
+#include <promtact/base/text/format.hpp>
 #include <promtact/gates/format.hpp>
 #include <promtact/gates/report.hpp>
 #include <promtact/gates/report_words.hpp>
@@ -176,6 +178,28 @@ std::vector<StorageSummary> summarize_storage(const RunOutcome& outcome) {
 }
 
 // The stored verdict of an inconclusive measurement is `unsupported`.
+std::string upper_case(std::string text) {
+    for (char& c : text)
+        if (c >= 'a' && c <= 'z') c = static_cast<char>(c - 'a' + 'A');
+    return text;
+}
+
+std::string result_line(const GateRecord& record, std::size_t id_width) {
+    std::string line = format_text(
+        "{:<{}}  {:<{}}", upper_case(verdict_word(record)), verdict_width, record.id,
+        std::max<std::size_t>(1, id_width));
+    // A summary that is the reason comes on the next line anyway; what never ran took no time.
+    const bool said = record.summary.empty() || record.summary == record.reason;
+    if (!said) line += "  " + record.summary;
+    std::vector<std::string> failed;
+    for (const Check& check : record.checks)
+        if (check.result == CheckResult::fail) failed.push_back(check.title);
+    if (!said && !failed.empty()) line += "; failed: " + strings::joined(failed);
+    if (record.control.has_value()) line += "  (" + duration_text(record.run.duration_ns) + ")";
+    line.erase(line.find_last_not_of(' ') + 1);
+    return line;
+}
+
 std::string verdict_word(const GateRecord& record) {
     if (is_grey(record.verdict) && record.reason.starts_with("inconclusive")) return "inconclusive";
     return std::string(to_string(record.verdict));

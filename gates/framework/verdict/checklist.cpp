@@ -157,6 +157,30 @@ std::string HostVerdict::partial_text() const {
            (waived.empty() ? "" : "; " + waived_text());
 }
 
+std::string HostVerdict::deciding_rows() const {
+    std::vector<std::string> titles;
+    for (const Check& row : checks) {
+        const std::string title = '"' + row.title + '"';
+        if (row.result == checks.front().result && !std::ranges::contains(titles, title))
+            titles.push_back(title);
+    }
+    return "see " + (titles.empty() ? "-" : strings::joined(titles)) + " above";
+}
+
+std::string HostVerdict::closing_line() const {
+    const Fitness answer = overall().answer;
+    if (!partial_text().empty()) return headline();
+    const std::string waiver = waived.empty() ? "" : "; " + waived_text();
+    if (answer != Fitness::yes)
+        return "This host is " + answer_text(answer) + ": " + deciding_rows() + waiver;
+    const auto warnings =
+        static_cast<std::size_t>(std::ranges::count(checks, CheckResult::warning, &Check::result));
+    const std::string skipped = not_run_text();
+    return "This host is qualified: no check failed" +
+           (warnings > 0 ? ", with " + strings::counted(warnings, "warning") : "") +
+           (load ? "; it " + load->text() : "") + (skipped.empty() ? "" : "; " + skipped) + waiver;
+}
+
 std::string HostVerdict::short_headline() const {
     if (!partial_text().empty()) return headline();
     const auto count = [&](CheckResult result) {

@@ -34,16 +34,7 @@ namespace {
 using gates::GateInfo;
 using gates::GateRecord;
 
-constexpr std::size_t verdict_width = 11; // "UNSUPPORTED"
 constexpr std::string_view indent = "             ";
-
-std::string upper(std::string_view text) {
-    std::string out(text);
-    std::transform(out.begin(), out.end(), out.begin(), [](char c) {
-        return c >= 'a' && c <= 'z' ? static_cast<char>(c - 'a' + 'A') : c;
-    });
-    return out;
-}
 
 std::string padded(std::string text, std::size_t width) {
     if (text.size() < width) text.append(width - text.size(), ' ');
@@ -220,7 +211,7 @@ std::string rows_text(const std::vector<gates::Check>& checks, const gates::Diag
     for (const gates::Check& check : checks) {
         std::getline(lines, line);
         std::string word(to_string(check.result));
-        if (check.result >= gates::CheckResult::warning) word = upper(word);
+        if (check.result >= gates::CheckResult::warning) word = gates::upper_case(word);
         text += "  " +
                 paint(colour_of(check.result), padded(word, result_width), wants_colour(stdout)) +
                 line + "\n";
@@ -360,45 +351,17 @@ std::string gates_not_run_text(const gates::RunOutcome& outcome, const SummaryOp
            "\n";
 }
 
-// The checklist has given the reasons, so this names only the rows that decide.
-std::string deciding_rows(const gates::HostVerdict& verdict) {
-    std::vector<std::string> titles;
-    for (const gates::Check& row : verdict.checks) {
-        const std::string title = '"' + row.title + '"';
-        if (row.result == verdict.checks.front().result && !std::ranges::contains(titles, title))
-            titles.push_back(title);
-    }
-    return "see " + joined(titles) + " above";
-}
-
-std::string short_verdict(const gates::HostVerdict& verdict) {
-    const gates::Fitness answer = verdict.overall().answer;
-    if (!verdict.partial_text().empty()) return verdict.headline();
-    const std::string waived = verdict.waived.empty() ? "" : "; " + verdict.waived_text();
-    if (answer != gates::Fitness::yes) {
-        return "This host is " + gates::answer_text(answer) + ": " + deciding_rows(verdict) +
-               waived;
-    }
-    const auto warnings = static_cast<std::size_t>(
-        std::ranges::count(verdict.checks, gates::CheckResult::warning, &gates::Check::result));
-    const std::string skipped = verdict.not_run_text();
-    return "This host is qualified: no check failed" +
-           (warnings > 0 ? ", with " + strings::counted(warnings, "warning") : "") +
-           (verdict.load ? "; it " + verdict.load->text() : "") +
-           (skipped.empty() ? "" : "; " + skipped) + waived;
-}
-
 // It begins with the answer that the probe and the server now give.
 std::string last_line(const gates::RunOutcome& outcome, bool verbose) {
     const gates::HostVerdict& own = outcome.verdict;
     const gates::HostVerdict& current = outcome.current;
     const gates::Fitness answer = current.overall().answer;
-    std::string text = verbose ? own.headline() : short_verdict(own);
+    std::string text = verbose ? own.headline() : own.closing_line();
     if (answer == gates::Fitness::yes && own.overall().answer != answer) {
         text = format_text(
             "This host is qualified by the run in {}{}{}, but this run is {}: {}",
             current.source.string(), current.waived.empty() ? "" : "; ", current.waived_text(),
-            gates::answer_text(own.overall().answer), deciding_rows(own));
+            gates::answer_text(own.overall().answer), own.deciding_rows());
     } else if (answer != own.overall().answer) {
         text = current.headline();
     }
@@ -422,20 +385,9 @@ std::size_t longest_id(const std::vector<const gates::GateEntry*>& plan) {
 }
 
 std::string gate_line(const GateRecord& record, std::size_t id_width, bool coloured) {
-    const std::string word = padded(upper(gates::verdict_word(record)), verdict_width);
-    std::string line =
-        paint(colour_of(record.verdict), word, coloured) + "  " + padded(record.id, id_width);
-    // A summary that is the reason comes on the next line anyway; what never ran took no time.
-    const bool said = record.summary.empty() || record.summary == record.reason;
-    if (!said) line += "  " + record.summary;
-    std::vector<std::string> failed;
-    for (const gates::Check& check : record.checks)
-        if (check.result == gates::CheckResult::fail) failed.push_back(printable(check.title));
-    if (!said && !failed.empty()) line += "; failed: " + joined(failed);
-    if (record.control.has_value())
-        line += "  (" + gates::duration_text(record.run.duration_ns) + ")";
-    line.erase(line.find_last_not_of(' ') + 1);
-    line += "\n";
+    std::string line = printable(gates::result_line(record, id_width)) + "\n";
+    const std::string word = line.substr(0, gates::verdict_width);
+    line.replace(0, word.size(), paint(colour_of(record.verdict), word, coloured));
     if (record.verdict == gates::Verdict::pass) return line;
     const bool undecided =
         std::ranges::count(record.checks, gates::CheckResult::unknown, &gates::Check::result) > 0;

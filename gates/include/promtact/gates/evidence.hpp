@@ -23,6 +23,8 @@ namespace promtact::gates {
 
 inline constexpr std::string_view figures_begin = "<!-- promtact:figures:begin -->";
 inline constexpr std::string_view figures_end = "<!-- promtact:figures:end -->";
+inline constexpr std::string_view excerpt_begin = "<!-- promtact:excerpt:begin -->";
+inline constexpr std::string_view excerpt_end = "<!-- promtact:excerpt:end -->";
 
 /// One accepted campaign with what the history says of its results.
 struct AcceptedCampaign {
@@ -76,8 +78,8 @@ Findings accept_campaigns(
 
 /// All documents but the README: EVIDENCE.md, STATUS.md, a page and pictures per host. Pure.
 std::vector<Document> render_evidence(const Evidence& evidence, std::span<const GateEntry> catalog);
-/// The README with its figures block filled in. Errors: format when the markers are not there once
-/// each, in order, or a headline names an unknown measurement.
+/// The README with its figures block filled in, and its excerpt if it has one. Errors: format when
+/// the markers are not there once each, in order, or a headline names an unknown measurement.
 Result<std::string> render_readme(const Evidence& evidence, std::string_view readme);
 
 /// Writes the documents atomically and removes generated files that are no longer rendered.

@@ -144,6 +144,10 @@ struct HostVerdict {
     [[nodiscard]] std::string headline() const;
     /// "This host is NOT qualified: 2 checks failed, 1 warning, 3 not run".
     [[nodiscard]] std::string short_headline() const;
+    /// The answer at the end of a run, whose checklist has already given the reasons.
+    [[nodiscard]] std::string closing_line() const;
+    /// "see ... above", with the titles of the rows that decide.
+    [[nodiscard]] std::string deciding_rows() const;
     /// The diagnosis that a row stands under; nullptr if there is none.
     [[nodiscard]] const Diagnosis* diagnosis_of(const Check& check) const;
     /// "not run: ..." with what can fail a host but was absent or skipped; otherwise empty.
