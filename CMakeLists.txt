@@ -3,7 +3,7 @@
 #
 # Promtact: options, then one add_subdirectory per unit in layer order (cmake/layers.txt).
 cmake_minimum_required(VERSION 4.4)
-project(promtact VERSION 0.10.0 LANGUAGES C CXX
+project(promtact VERSION 0.11.0 LANGUAGES C CXX
         DESCRIPTION "Finds lost writes and consistency bugs in replicated systems")
 
 # The cross compiler of the arm64 preset may be one release older.

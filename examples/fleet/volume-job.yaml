@@ -35,7 +35,7 @@ spec:
           type: RuntimeDefault # as for your database; it usually denies io_uring
       containers:
         - name: gates
-          image: registry.example.com/promtact:0.10.0 # push the OCI archive of `make portable`
+          image: registry.example.com/promtact:0.11.0 # push the OCI archive of `make portable`
           args:
             - gates
             - run
