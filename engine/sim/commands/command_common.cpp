@@ -10,6 +10,7 @@
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/numbers.hpp>
 #include <promtact/base/os/read_file.hpp>
+#include <promtact/base/text.hpp>
 #include <promtact/base/text/format.hpp>
 #include <promtact/base/text/shell_word.hpp>
 #include <promtact/scenario/read_scenario.hpp>
@@ -51,6 +52,14 @@ int refuse(const Tool& tool, const Error& error) {
     if (error.code != Errc::unsupported) return refuse(tool, text);
     std::fputs(format_text("{}: unsupported: {}\n", tool.program, text).c_str(), stderr);
     return exit_unsupported;
+}
+
+int exit_or_refuse(const Tool& tool, const Result<int>& exit) {
+    return exit ? *exit : refuse(tool, exit.error());
+}
+
+Error usage_error(std::string text) {
+    return {Errc::invalid_argument, 0, std::move(text)};
 }
 
 Result<void> make_corpus(const std::string& path) {
@@ -146,10 +155,9 @@ std::string unknown_protocol(const Tool& tool, const std::string& name) {
         return "the program `multipaxos` runs this protocol: build examples/multipaxos, and give "
                "it the same arguments";
     }
-    std::string text = "this program does not know the protocol \"" + name + "\", but";
-    for (const Protocol& protocol : tool.protocols)
-        text += (&protocol == &tool.protocols.front() ? " " : ", ") + protocol.name;
-    return text;
+    return format_text(
+        "this program does not know the protocol \"{}\", but {}", name,
+        strings::joined(tool.protocols, ", ", &Protocol::name));
 }
 
 std::string cluster_note(const std::string& path, const std::string& protocol) {
@@ -163,21 +171,18 @@ Result<Scenario> scenario_for(
     std::uint64_t step_seconds, LookedFor goals, Roles roles) {
     PROMTACT_TRY_ASSIGN(Scenario scenario, scenario::load_scenario(path));
     if (name.empty() && scenario.protocol.empty() && servers_of(path) == Servers::own) {
-        return Error{
-            Errc::invalid_argument, 0,
-            format_text(
-                "{}: the simulator cannot run the servers under \"cluster\"; test them with "
-                "`promtact chaos -c {} --search`, or say what to simulate with --protocol or -- "
-                "COMMAND",
-                path, shell_word(path))};
+        return usage_error(format_text(
+            "{}: the simulator cannot run the servers under \"cluster\"; test them with "
+            "`promtact chaos -c {} --search`, or say what to simulate with --protocol or -- "
+            "COMMAND",
+            path, shell_word(path)));
     }
     if (name.empty()) {
         name = scenario.protocol.empty() ? tool.protocols.front().name : scenario.protocol;
         if (find_protocol(tool, name) == nullptr) {
             const char* hint =
                 name.starts_with(program::name_prefix) ? "" : "; --protocol names another";
-            return Error{
-                Errc::invalid_argument, 0, path + ": " + unknown_protocol(tool, name) + hint};
+            return usage_error(path + ": " + unknown_protocol(tool, name) + hint);
         }
     }
     const Protocol& protocol = *find_protocol(tool, name);

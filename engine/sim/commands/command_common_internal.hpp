@@ -37,6 +37,9 @@ inline constexpr std::string_view verdict_exits =
 /// Prints "PROGRAM: text" on stderr; returns the exit code of bad usage.
 int refuse(const Tool& tool, const std::string& text);
 int refuse(const Tool& tool, const Error& error);
+/// Returns the exit code of a command, or refuses with its error.
+int exit_or_refuse(const Tool& tool, const Result<int>& exit);
+Error usage_error(std::string text);
 
 /// Returns command(tool). If a protocol crashes the process, the command is repeated with
 /// isolated() protocols to report where, and the process exits with that result.

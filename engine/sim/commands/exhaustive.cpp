@@ -49,7 +49,7 @@ Result<SearchReport> carry_out(
     return report;
 }
 
-std::string same_search(const Tool& tool, const ExhaustiveFlags& flags) {
+std::string same_search(const Tool& tool, const SweepFlags& flags) {
     std::string command = format_text(
         "{} sweep -c {} --strategy {}", called(tool), shell_word(flags.config), exhaustive_name);
     if (tool.protocols.size() > 1) command += " --protocol " + shell_word(flags.protocol);
@@ -57,7 +57,7 @@ std::string same_search(const Tool& tool, const ExhaustiveFlags& flags) {
 }
 
 /// Where the path is kept for replay. Named by its last state: the same violation, the same name.
-Result<std::string> keep(const ExhaustiveFlags& flags, const SearchReport& report) {
+Result<std::string> keep(const SweepFlags& flags, const SearchReport& report) {
     const auto& places = report.story.places;
     const Digest128 last = places.empty() ? Digest128{} : places.back().state;
     const std::filesystem::path path =
@@ -70,26 +70,23 @@ Result<std::string> keep(const ExhaustiveFlags& flags, const SearchReport& repor
 
 } // namespace
 
-int run_exhaustive(const Tool& tool, ExhaustiveFlags flags, harness::Conclusion& conclusion) {
+Result<int> run_exhaustive(const Tool& tool, SweepFlags flags, harness::Conclusion& conclusion) {
     std::chrono::nanoseconds time{};
     if (!flags.time.empty()) {
-        const auto parsed = parse_duration(flags.time);
-        if (!parsed) return refuse(tool, parsed.error());
-        time = *parsed;
+        PROMTACT_TRY_ASSIGN(time, parse_duration(flags.time));
     }
-    Result<Scenario> scenario =
-        scenario_for(tool, flags.protocol, flags.config, "", 60, LookedFor::by_search);
-    if (!scenario) return refuse(tool, scenario.error());
-    conclusion.name = scenario->name;
+    PROMTACT_TRY_ASSIGN(
+        Scenario scenario,
+        scenario_for(tool, flags.protocol, flags.config, "", 60, LookedFor::by_search));
+    conclusion.name = scenario.name;
     const Protocol& protocol = *find_protocol(tool, flags.protocol);
     const Result<SearchBounds> bounds = parse_bounds(flags.bounds, protocol.search);
     if (!bounds) return refuse(tool, "--bounds: " + bounds.error().context);
-    if (bounds->nodes > 0) scenario->nodes = bounds->nodes;
+    if (bounds->nodes > 0) scenario.nodes = bounds->nodes;
     const std::vector<std::filesystem::path> read{flags.config};
-    if (const auto may = may_write({{flags.out, search_mark}}, read); !may)
-        return refuse(tool, may.error());
-    if (const auto made = make_corpus(flags.corpus); !made) return refuse(tool, made.error());
-    const Result<SearchReport> report = carry_out(protocol, *scenario, bounds->explore, time);
+    PROMTACT_TRY(may_write({{flags.out, search_mark}}, read));
+    PROMTACT_TRY(make_corpus(flags.corpus));
+    const Result<SearchReport> report = carry_out(protocol, scenario, bounds->explore, time);
     if (!report) {
         conclusion.verdict = harness::verdict_of(report.error());
         conclusion.reasons = {report.error().context};
@@ -97,14 +94,10 @@ int run_exhaustive(const Tool& tool, ExhaustiveFlags flags, harness::Conclusion&
     }
     std::string again = same_search(tool, flags);
     if (has_path(*report) && !flags.corpus.empty()) {
-        const Result<std::string> kept = keep(flags, *report);
-        if (!kept) return refuse(tool, kept.error());
-        again = format_text("{} replay {}", called(tool), shell_word(*kept));
+        PROMTACT_TRY_ASSIGN(const std::string kept, keep(flags, *report));
+        again = format_text("{} replay {}", called(tool), shell_word(kept));
     }
-    if (!flags.out.empty()) {
-        const auto saved = harness::write_output(flags.out, write_search(*report));
-        if (!saved) return refuse(tool, saved.error());
-    }
+    if (!flags.out.empty()) PROMTACT_TRY(harness::write_output(flags.out, write_search(*report)));
     std::string text = text_of(*report);
     if (has_path(*report)) text += path_text(*report) + "\nagain:    " + again + "\n";
     conclusion.verdict = to_string(report->found.verdict);
@@ -115,26 +108,25 @@ int run_exhaustive(const Tool& tool, ExhaustiveFlags flags, harness::Conclusion&
     return InterruptGuard::seen() ? exit_interrupted() : exit_of(report->found.verdict);
 }
 
-int replay_search(const Tool& tool, const std::string& path, const std::string& text, bool json) {
-    const Result<SearchReport> kept = read_search(text, path);
-    if (!kept) return refuse(tool, kept.error());
-    const Protocol* protocol = find_protocol(tool, kept->protocol);
+Result<int>
+replay_search(const Tool& tool, const std::string& path, const std::string& text, bool json) {
+    PROMTACT_TRY_ASSIGN(const SearchReport kept, read_search(text, path));
+    const Protocol* protocol = find_protocol(tool, kept.protocol);
     if (protocol == nullptr) {
         return refuse(
-            tool, format_text(
-                      "{}: this program does not know the protocol \"{}\"", path, kept->protocol));
+            tool,
+            format_text("{}: this program does not know the protocol \"{}\"", path, kept.protocol));
     }
-    if (!has_path(*kept)) {
+    if (!has_path(kept)) {
         return refuse(
             tool, format_text(
                       "{}: this search is {}: there is no path to take", path,
-                      to_string(kept->found.verdict)));
+                      to_string(kept.found.verdict)));
     }
-    const Result<engine::Retrace> now = retrace(*protocol, *kept);
-    if (!now) return refuse(tool, now.error());
-    const auto difference = first_difference(kept->story, *now);
-    SearchReport shown = *kept;
-    shown.story = *now;
+    PROMTACT_TRY_ASSIGN(const engine::Retrace now, retrace(*protocol, kept));
+    const auto difference = first_difference(kept.story, now);
+    SearchReport shown = kept;
+    shown.story = now;
     if (json) {
         JsonWriter out;
         out.field("schema", "promtact.replay/1");
@@ -143,12 +135,9 @@ int replay_search(const Tool& tool, const std::string& path, const std::string& 
         write_search(out, shown);
         std::fputs(out.finish().c_str(), stdout);
     } else {
-        std::fputs((text_of(*kept) + path_text(shown)).c_str(), stdout);
-        std::fputs(
-            (difference ? "replay    differs at " + *difference + "\n"
-                        : "replay    the same, action by action\n")
-                .c_str(),
-            stdout);
+        const std::string last =
+            difference ? "differs at " + *difference : "the same, action by action";
+        std::fputs((text_of(kept) + path_text(shown) + "replay    " + last + "\n").c_str(), stdout);
     }
     return difference ? 1 : 0;
 }

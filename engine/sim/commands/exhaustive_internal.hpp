@@ -11,25 +11,18 @@
 #include <promtact/sim/search.hpp>
 #include <promtact/sim/sim_main.hpp>
 
+#include "sweep_flags_internal.hpp"
+
 namespace promtact::sim {
 
 inline constexpr std::string_view exhaustive_name = "exhaustive";
 
-struct ExhaustiveFlags {
-    std::string config{};
-    std::string protocol{};
-    std::string bounds{};
-    std::string time{};
-    std::string out{};
-    std::string corpus{};
-    bool json = false;
-};
-
 /// Searches, prints what was found, keeps it where the flags say. Returns the exit code.
-int run_exhaustive(const Tool& tool, ExhaustiveFlags flags, harness::Conclusion& conclusion);
+Result<int> run_exhaustive(const Tool& tool, SweepFlags flags, harness::Conclusion& conclusion);
 
 /// replay of a search's file: its path once more, compared state by state.
-int replay_search(const Tool& tool, const std::string& path, const std::string& text, bool json);
+Result<int>
+replay_search(const Tool& tool, const std::string& path, const std::string& text, bool json);
 
 /// What was searched and found, one line a fact.
 std::string text_of(const SearchReport& report);

@@ -10,6 +10,7 @@
 #include <promtact/base/text/format.hpp>
 #include <promtact/base/text/shell_word.hpp>
 
+#include "command_common_internal.hpp"
 #include "program_arguments_internal.hpp"
 #include "report/report_internal.hpp"
 
@@ -50,20 +51,17 @@ void ProgramArguments::define(harness::FlagSet& set, bool one_run) {
 }
 
 Result<Tool> ProgramArguments::tool(const Tool& built_in, std::string* protocol) const {
-    const auto usage = [](std::string text) {
-        return Error{Errc::invalid_argument, 0, std::move(text)};
-    };
     std::string suffix;
     if (options_.event_seconds != program::Options{}.event_seconds)
         suffix += format_text(" --event-timeout {}s", options_.event_seconds);
     if (options_.fresh_processes) suffix += " --fresh-processes";
     if (!given()) {
         if (suffix.empty() && !options_.show_stderr) return built_in;
-        return usage("--event-timeout, --fresh-processes and --show-stderr need -- COMMAND");
+        return usage_error("--event-timeout, --fresh-processes and --show-stderr need -- COMMAND");
     }
     // With one protocol there is no such flag, and its name is filled in.
     if (protocol != nullptr && !protocol->empty() && built_in.protocols.size() > 1)
-        return usage("--protocol and -- COMMAND exclude each other");
+        return usage_error("--protocol and -- COMMAND exclude each other");
     suffix += " --";
     for (const std::string& word : options_.argv)
         suffix += " " + shell_word(word);

@@ -16,6 +16,7 @@
 #include <promtact/base/text/format.hpp>
 #include <promtact/base/text/shell_word.hpp>
 #include <promtact/sim/crash.hpp>
+#include <promtact/sim/encoding.hpp>
 #include <promtact/sim/twin.hpp>
 
 #include "command_common_internal.hpp"
@@ -130,14 +131,10 @@ std::string untested_text(const Outcome& saved, const PropertyCount* own) {
 
 Regression regression_of(const Outcome& saved, const RunReport& report) {
     const Outcome now = outcome_of(report);
-    const auto is_failure = [](const Outcome& outcome) {
-        return outcome.verdict != engine::Verdict::pass &&
-               outcome.verdict != engine::Verdict::vacuous;
-    };
     const PropertyCount* own = find_property(report.properties, saved.property);
     Regression one{.verdict = now.verdict};
     if (own != nullptr) one.evaluations = own->evaluations;
-    if (is_failure(saved) && !is_failure(now)) {
+    if (is_failure(saved.verdict) && !is_failure(now.verdict)) {
         one.text = untested_text(saved, own);
         one.verdict = one.text.empty() ? engine::Verdict::pass : engine::Verdict::vacuous;
         // A shrunk case ends at its failure, often before the goals of its scenario can be reached.
@@ -283,10 +280,7 @@ Result<Regression>
 rerun_apart(const Tool& tool, const RegressFlags& flags, const std::string& path) {
     const auto work = [&](const Tell& tell) {
         const Result<Regression> result = rerun(tool, flags, path, [&] { tell(""); });
-        const Regression one = result ? *result : unusable_case(result.error());
-        tell(
-            std::string{static_cast<char>(one.verdict), static_cast<char>(one.unusable)} +
-            (one.evaluations ? std::to_string(*one.evaluations) : "") + " " + one.text);
+        tell(to_bytes(result ? *result : unusable_case(result.error())));
     };
     ActiveTime active(::getpid(), ActiveTime::Root::excluded);
     const std::chrono::seconds limit(flags.run_seconds);
@@ -296,12 +290,7 @@ rerun_apart(const Tool& tool, const RegressFlags& flags, const std::string& path
         if (!late()) deadline = active.elapsed() + limit;
     };
     PROMTACT_TRY_ASSIGN(const Apart child, apart(work, late, extend));
-    if (const std::string& told = child.told; !told.empty()) {
-        const std::size_t space = told.find(' ', 2);
-        Regression one{static_cast<engine::Verdict>(told[0]), told.substr(space + 1), told[1] != 0};
-        if (const auto count = parse_u64(told.substr(2, space - 2))) one.evaluations = *count;
-        return one;
-    }
+    if (auto one = from_bytes<Regression>(child.told)) return *std::move(one);
     if (late()) {
         return Regression{
             engine::Verdict::stuck,

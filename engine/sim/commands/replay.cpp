@@ -171,7 +171,7 @@ int run_replay(const Tool& built_in, std::span<const std::string> arguments) {
         if (!flags.html.empty()) return refuse(tool, "--html: a path of a search has no page");
         if (!flags.stop_at.empty()) return refuse(tool, "--break: a path of a search has no steps");
         const StepWatch watch(static_cast<unsigned>(flags.step_seconds));
-        return replay_search(tool, path, *found, flags.json);
+        return exit_or_refuse(tool, replay_search(tool, path, *found, flags.json));
     }
     const Result<Recording> kept = load_recording(path);
     if (!kept) return refuse(tool, kept.error());
@@ -203,9 +203,7 @@ int run_diff(const Tool& tool, std::span<const std::string> arguments) {
     const Result<Recording> b = load_recording(paths[1]);
     if (!b) return refuse(tool, b.error());
     const auto difference = first_difference(*a, *b);
-    std::fputs(
-        (difference ? *difference + "\n" : std::string("the same, event by event\n")).c_str(),
-        stdout);
+    std::puts(difference.value_or("the same, event by event").c_str());
     return difference ? 1 : 0;
 }
 

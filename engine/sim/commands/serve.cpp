@@ -5,9 +5,8 @@
 #include <optional>
 #include <vector>
 
-#include <sys/resource.h>
-
 #include <promtact/base/error_text.hpp>
+#include <promtact/base/host/job_limits.hpp>
 #include <promtact/base/numbers.hpp>
 #include <promtact/base/os/interrupt_guard.hpp>
 #include <promtact/base/os/log.hpp>
@@ -131,10 +130,7 @@ int run_serve(const Tool& tool, std::span<const std::string> arguments) {
         if (!setting) return fail_with(tool, setting.error());
         node.options.settings.push_back(*std::move(setting));
     }
-    if (rlimit files{}; ::getrlimit(RLIMIT_NOFILE, &files) == 0) {
-        files.rlim_cur = files.rlim_max; // each client and each asynchronous sync takes one
-        ::setrlimit(RLIMIT_NOFILE, &files);
-    }
+    raise_descriptor_limit(); // each client and each asynchronous sync takes one
     const InterruptGuard signals;
     Result<Server> server = Server::start(*find_protocol(tool, node.protocol), node.options);
     if (!server) return fail_with(tool, server.error());

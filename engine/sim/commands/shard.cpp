@@ -11,6 +11,7 @@
 #include <promtact/base/os/env.hpp>
 #include <promtact/base/text/format.hpp>
 
+#include "command_common_internal.hpp"
 #include "shard_internal.hpp"
 
 namespace promtact::sim {
@@ -186,9 +187,8 @@ parse_placement(const std::string& text, const std::string& out, const IsOwn& is
     const auto count = parse_u64(slash == std::string::npos ? "" : text.substr(slash + 1));
     if (count && index && *index < *count) return Placement{{*index, *count}};
     if (!count || !text.starts_with("auto/")) {
-        return Error{
-            Errc::invalid_argument, 0,
-            "--shard \"" + text + "\" must be auto, auto/N, or I/N with I from 0 to N - 1"};
+        return usage_error(
+            "--shard \"" + text + "\" must be auto, auto/N, or I/N with I from 0 to N - 1");
     }
     PROMTACT_TRY_ASSIGN(const Placement placement, launcher_placement(*count, out, is_own));
     if (placement.shard.of == *count) return placement;

@@ -34,9 +34,7 @@ Result<Given> given(const Tool& tool, const ShrinkFlags& flags) {
     if (!flags.paths.empty()) {
         PROMTACT_TRY_ASSIGN(Recording kept, load_recording(flags.paths.front()));
         given.protocol = find_protocol(tool, kept.protocol);
-        if (given.protocol == nullptr) {
-            return Error{Errc::invalid_argument, 0, unknown_protocol(tool, kept.protocol)};
-        }
+        if (given.protocol == nullptr) return usage_error(unknown_protocol(tool, kept.protocol));
         given.run = std::move(kept.run);
         return given;
     }
@@ -46,19 +44,17 @@ Result<Given> given(const Tool& tool, const ShrinkFlags& flags) {
     return given;
 }
 
-int shrink_given(const Tool& tool, const ShrinkFlags& flags) {
-    const Result<Given> start = given(tool, flags);
-    if (!start) return refuse(tool, start.error());
+Result<int> shrink_given(const Tool& tool, const ShrinkFlags& flags) {
+    PROMTACT_TRY_ASSIGN(const Given start, given(tool, flags));
     const std::vector<std::filesystem::path> read{
         flags.paths.empty() ? flags.config : flags.paths.front()};
-    if (const auto may = may_write({{flags.out, case_mark}}, read); !may)
-        return refuse(tool, may.error());
+    PROMTACT_TRY(may_write({{flags.out, case_mark}}, read));
     const InterruptGuard guard;
     const auto small = make_small(
-        *start->protocol, false, flags.run_seconds,
+        *start.protocol, false, flags.run_seconds,
         [&](const Protocol& protocol, const SmallCases::Pass& pass) {
             limit_run(flags.run_seconds);
-            const Outcome outcome = outcome_of(run_case(protocol, start->run));
+            const Outcome outcome = outcome_of(run_case(protocol, start.run));
             if (!can_be_shrunk(outcome.verdict)) return;
             if (const auto why = program::why_not_shrunk(outcome); !why.empty())
                 return pass({.words = format_text("{}\nnot shrunk: {}\n", outcome.text, why)});
@@ -70,9 +66,9 @@ int shrink_given(const Tool& tool, const ShrinkFlags& flags) {
                 return InterruptGuard::seen();
             };
             options.progress = [&cases](const ShrinkState& state) { cases.hear(state); };
-            cases.pass(shrink(protocol, start->run, options));
+            cases.pass(shrink(protocol, start.run, options));
         });
-    if (!small) return refuse(tool, small.error());
+    if (!small) return small.error();
     if (!*small) {
         static_cast<void>(refuse(tool, "this run does not fail: there is no failure to shrink"));
         return 1;
@@ -80,10 +76,8 @@ int shrink_given(const Tool& tool, const ShrinkFlags& flags) {
     const SmallCase& found = **small;
     std::fputs(found.words.c_str(), stdout);
     if (found.file.empty()) return 1;
-    if (const auto fits = check_recording_size(found.file); !fits)
-        return refuse(tool, fits.error());
-    if (const auto saved = harness::write_output(flags.out, found.file); !saved)
-        return refuse(tool, saved.error());
+    PROMTACT_TRY(check_recording_size(found.file));
+    PROMTACT_TRY(harness::write_output(flags.out, found.file));
     const std::string replay = called(tool) + " replay " + shell_word(flags.out);
     std::fputs(commands_text(replay + tool.command_suffix).c_str(), stdout);
     std::fputs(shrink_command_text(tool, found, flags.out).c_str(), stdout);
@@ -123,7 +117,7 @@ int shrink_command(const Tool& tool, std::span<const std::string> arguments) {
     if (flags.out.empty()) flags.out = "shrunk.json";
     const Result<Tool> chosen = nodes.tool(tool, &flags.protocol);
     if (!chosen) return refuse(tool, chosen.error());
-    return set.suggest_correction(shrink_given(*chosen, flags));
+    return set.suggest_correction(exit_or_refuse(tool, shrink_given(*chosen, flags)));
 }
 
 } // namespace

@@ -30,9 +30,8 @@ struct SimulateFlags {
     std::uint64_t step_seconds = 60;
 };
 
-bool is_failure(const RunReport& report) {
-    return !report.interrupted && report.verdict != engine::Verdict::pass &&
-           report.verdict != engine::Verdict::vacuous;
+bool has_failed(const RunReport& report) {
+    return !report.interrupted && is_failure(report.verdict);
 }
 
 /// That command with this run.
@@ -56,7 +55,7 @@ void print(
     const Tool& tool, const SimulateFlags& flags, const Protocol& protocol, const Case& run,
     const RunReport& report) {
     // An undecided history has nothing to explain, and checking it again would take as long.
-    const bool explained = is_failure(report) && (flags.json || can_be_shrunk(report.verdict));
+    const bool explained = has_failed(report) && (flags.json || can_be_shrunk(report.verdict));
     Timeline timeline = explained ? timeline_of(protocol, run) : Timeline{};
     const std::string command = again(tool, flags, run);
     const std::string note = cluster_note(flags.config, protocol.name);
@@ -65,7 +64,7 @@ void print(
         json.field("schema", "promtact.run/1");
         write_report(json, protocol.name, run, report);
         if (!note.empty()) json.field("note", note);
-        if (is_failure(report)) write_failure(json, report, timeline, command);
+        if (has_failed(report)) write_failure(json, report, timeline, command);
         std::fputs(json.finish().c_str(), stdout);
         return;
     }
@@ -92,16 +91,14 @@ int not_kept(const Tool& tool, const SimulateFlags& flags, const RunReport& repo
     return exit_interrupted();
 }
 
-int simulate(const Tool& tool, SimulateFlags flags) {
-    const Result<Scenario> scenario =
-        scenario_for(tool, flags.protocol, flags.config, flags.seed, flags.step_seconds);
-    if (!scenario) return refuse(tool, scenario.error());
+Result<int> simulate(const Tool& tool, SimulateFlags flags) {
+    PROMTACT_TRY_ASSIGN(
+        const Scenario scenario,
+        scenario_for(tool, flags.protocol, flags.config, flags.seed, flags.step_seconds));
     const std::vector<std::filesystem::path> read{flags.config};
-    if (const auto may = may_write({{flags.record, case_mark}, {flags.html, page_mark}}, read);
-        !may)
-        return refuse(tool, may.error());
+    PROMTACT_TRY(may_write({{flags.record, case_mark}, {flags.html, page_mark}}, read));
     const Protocol& protocol = *find_protocol(tool, flags.protocol);
-    const Case run{.scenario = *scenario};
+    const Case run{.scenario = scenario};
     const RunReport report = [&] {
         const StepWatch watch(static_cast<unsigned>(flags.step_seconds));
         const InterruptGuard guard;
@@ -117,13 +114,11 @@ int simulate(const Tool& tool, SimulateFlags flags) {
         const std::string text = write_recording(record(protocol, run));
         if (const auto fits = check_recording_size(text); !fits)
             return refuse(tool, flags.record + ": " + fits.error().context);
-        const auto saved = harness::write_output(flags.record, text);
-        if (!saved) return refuse(tool, saved.error());
+        PROMTACT_TRY(harness::write_output(flags.record, text));
     }
     if (!flags.html.empty()) {
-        const auto saved =
-            harness::write_output(flags.html, render_page(protocol, run, again(tool, flags, run)));
-        if (!saved) return refuse(tool, saved.error());
+        PROMTACT_TRY(
+            harness::write_output(flags.html, render_page(protocol, run, again(tool, flags, run))));
     }
     return exit_of(report.verdict);
 }
@@ -156,7 +151,8 @@ int run_simulate(const Tool& tool, std::span<const std::string> arguments) {
     if (flags.config.empty()) return refuse(tool, "which scenario? give -c FILE");
     const Result<Tool> chosen = nodes.tool(tool, &flags.protocol);
     if (!chosen) return refuse(tool, chosen.error());
-    return reporting_crashes(*chosen, [&](const Tool& one) { return simulate(one, flags); });
+    return reporting_crashes(
+        *chosen, [&](const Tool& one) { return exit_or_refuse(one, simulate(one, flags)); });
 }
 
 } // namespace promtact::sim

@@ -43,7 +43,7 @@ namespace promtact::sim {
 namespace {
 
 /// The search that takes the place of seeds. Flags of one have no meaning for the other.
-int sweep_exhaustively(
+Result<int> sweep_exhaustively(
     const Tool& tool, const harness::FlagSet& set, const SweepFlags& flags, SweepEnding& ending) {
     if (const auto other = set.given_besides(
             {"config", "protocol", "strategy", "bounds", "duration", "out", "corpus", "json",
@@ -51,16 +51,7 @@ int sweep_exhaustively(
         return refuse(
             tool, format_text("{} has no meaning with --strategy {}", *other, exhaustive_name));
     }
-    return run_exhaustive(
-        tool,
-        {.config = flags.config,
-         .protocol = flags.protocol,
-         .bounds = flags.bounds,
-         .time = flags.time,
-         .out = flags.out,
-         .corpus = flags.corpus,
-         .json = flags.json},
-        ending.conclusion);
+    return run_exhaustive(tool, flags, ending.conclusion);
 }
 
 /// Whether it ran the same protocol on the same plans, in whatever shard.
@@ -273,7 +264,7 @@ Result<void> keep_failures(
     return {};
 }
 
-int put_together(
+Result<int> put_together(
     const Tool& tool, const harness::FlagSet& set, const SweepFlags& flags, SweepEnding& ending) {
     if (const auto other = set.given_besides({"out", "json", "junit", "html", "verbose"})) {
         return refuse(
@@ -283,23 +274,16 @@ int put_together(
                       *other, flags.merged.front()));
     }
     const std::vector<std::filesystem::path> read(flags.merged.begin(), flags.merged.end());
-    if (const auto may = may_write({{flags.out, sweep_mark}}, read); !may)
-        return refuse(tool, may.error());
+    PROMTACT_TRY(may_write({{flags.out, sweep_mark}}, read));
     std::vector<SweepReport> parts;
     for (const std::string& path : flags.merged) {
-        const Result<SweepReport> part = load_sweep(path);
-        if (!part) return refuse(tool, part.error());
-        parts.push_back(*part);
+        PROMTACT_TRY_ASSIGN(parts.emplace_back(), load_sweep(path));
     }
-    const Result<SweepReport> sum = merge(parts);
-    if (!sum) return refuse(tool, sum.error());
-    ending.conclusion.name = sum->scenario.name;
-    ending.print(*sum, flags);
-    if (!flags.out.empty()) {
-        const auto saved = harness::write_output(flags.out, write_sweep(*sum));
-        if (!saved) return refuse(tool, saved.error());
-    }
-    return exit_of(leading_verdict(*sum));
+    PROMTACT_TRY_ASSIGN(const SweepReport sum, merge(parts));
+    ending.conclusion.name = sum.scenario.name;
+    ending.print(sum, flags);
+    if (!flags.out.empty()) PROMTACT_TRY(harness::write_output(flags.out, write_sweep(sum)));
+    return exit_of(leading_verdict(sum));
 }
 
 /// The bar with its rate and when it will be over; both are renewed now and then only.
@@ -382,7 +366,7 @@ std::string go_on(const SweepFlags& flags, const SweepReport& report) {
     return "interrupted: repeat the command with " + next + " to continue\n";
 }
 
-int sweep_seeds(
+Result<int> sweep_seeds(
     const Tool& tool, const harness::FlagSet& set, SweepFlags& flags,
     std::span<const std::string> command, SweepEnding& ending) {
     if (flags.strategy != to_string(StrategyKind::mixed) && !set.given("faults")) flags.faults = 0;
@@ -395,58 +379,50 @@ int sweep_seeds(
     if (flags.jobs == 0) flags.jobs = jobs_within_limits(worker);
     // The audits of a node program check its determinism.
     if (programs && !set.given("twin-every")) flags.twin_every = 0;
-    Result<SweepOptions> options = options_of(flags);
-    if (!options) return refuse(tool, options.error());
-    if (const auto time = parse_duration(flags.shrink_time); !time)
-        return refuse(tool, time.error());
-    const Result<Scenario> scenario =
-        scenario_for(tool, flags.protocol, flags.config, "", 60, LookedFor::by_runs, Roles::keep);
-    if (!scenario) return refuse(tool, scenario.error());
-    if (const auto taken = take_shard(flags, *options, *scenario); !taken)
-        return refuse(tool, taken.error());
-    if (const auto claimed = ending.claim(flags, options->shard); !claimed)
-        return refuse(tool, claimed.error());
-    ending.conclusion.name = scenario->name;
-    if (const Shard& shard = options->shard; shard.of > 1)
+    PROMTACT_TRY_ASSIGN(SweepOptions options, options_of(flags));
+    PROMTACT_TRY(parse_duration(flags.shrink_time));
+    PROMTACT_TRY_ASSIGN(
+        const Scenario scenario,
+        scenario_for(tool, flags.protocol, flags.config, "", 60, LookedFor::by_runs, Roles::keep));
+    PROMTACT_TRY(take_shard(flags, options, scenario));
+    PROMTACT_TRY(ending.claim(flags, options.shard));
+    ending.conclusion.name = scenario.name;
+    if (const Shard& shard = options.shard; shard.of > 1)
         ending.conclusion.name += format_text(" (shard {}/{})", shard.index, shard.of);
     const Protocol& protocol = *find_protocol(tool, flags.protocol);
-    if (flags.faults > 0 && !can_draw(options->strategy.weights, *scenario, protocol.abilities)) {
+    if (flags.faults > 0 && !can_draw(options.strategy.weights, scenario, protocol.abilities)) {
         return refuse(
             tool,
             format_text(
                 "--weights {}: no fault can be drawn: every kind that {} supports has weight 0",
                 flags.weights, protocol.name));
     }
-    if (const auto may = may_begin(flags); !may) return refuse(tool, may.error());
-    if (const auto made = make_corpus(flags.corpus); !made) return refuse(tool, made.error());
+    PROMTACT_TRY(may_begin(flags));
+    PROMTACT_TRY(make_corpus(flags.corpus));
     if (!flags.out.empty() || flags.json) {
-        options->build =
+        options.build =
             build_identity(command, program::module_files({command.begin(), command.end()}));
     }
     const InterruptGuard guard;
-    const Result<SweepReport> report = carry_out(flags, *options, protocol, *scenario);
-    if (!report) return refuse(tool, report.error());
+    PROMTACT_TRY_ASSIGN(const SweepReport report, carry_out(flags, options, protocol, scenario));
     Result<void> saved;
-    if (!flags.out.empty()) saved = harness::write_output(flags.out, write_sweep(*report));
-    ending.print(*report, flags);
+    if (!flags.out.empty()) saved = harness::write_output(flags.out, write_sweep(report));
+    ending.print(report, flags);
     if (const std::string note = cluster_note(flags.config, protocol.name); !note.empty())
         std::fputs(("note      " + note + "\n").c_str(), flags.json ? stderr : stdout);
-    if (InterruptGuard::seen() && !flags.json) std::fputs(go_on(flags, *report).c_str(), stdout);
+    if (InterruptGuard::seen() && !flags.json) std::fputs(go_on(flags, report).c_str(), stdout);
     std::fflush(stdout);
-    if (!report->failures.empty()) {
-        const auto kept =
-            keep_failures(tool, flags, *options, protocol, *report, ending.conclusion);
-        if (!kept) return refuse(tool, kept.error());
-    }
-    if (!saved) return refuse(tool, saved.error());
+    if (!report.failures.empty())
+        PROMTACT_TRY(keep_failures(tool, flags, options, protocol, report, ending.conclusion));
+    PROMTACT_TRY(saved);
     if (InterruptGuard::seen()) return exit_interrupted();
     if (launched && !flags.out.empty()) {
         const std::string note = "saved     " + flags.out + "; merge all shards for the verdict\n";
         if (!flags.json) std::fputs(note.c_str(), stdout);
         // Another shard may reach what this one missed, and mpirun ends all ranks when one fails.
-        if (report->shard.of > 1 && report->verdict() == engine::Verdict::vacuous) return 0;
+        if (report.shard.of > 1 && report.verdict() == engine::Verdict::vacuous) return 0;
     }
-    return exit_of(leading_verdict(*report));
+    return exit_of(leading_verdict(report));
 }
 
 int sweep_command(const Tool& tool, std::span<const std::string> arguments, SweepEnding& ending) {
@@ -468,12 +444,14 @@ int sweep_command(const Tool& tool, std::span<const std::string> arguments, Swee
             refuse(tool, "merging results runs nothing, so it takes no -- COMMAND"));
     }
     if (!flags.merged.empty())
-        return set.suggest_correction(put_together(tool, set, flags, ending));
+        return set.suggest_correction(exit_or_refuse(tool, put_together(tool, set, flags, ending)));
     if (flags.config.empty()) return refuse(tool, "which scenario? give -c FILE");
     const Result<Tool> chosen = nodes.tool(tool, &flags.protocol);
     if (!chosen) return refuse(tool, chosen.error());
-    if (flags.strategy == exhaustive_name) return sweep_exhaustively(*chosen, set, flags, ending);
-    return sweep_seeds(*chosen, set, flags, nodes.command(), ending);
+    return exit_or_refuse(
+        tool, flags.strategy == exhaustive_name
+                  ? sweep_exhaustively(*chosen, set, flags, ending)
+                  : sweep_seeds(*chosen, set, flags, nodes.command(), ending));
 }
 
 } // namespace

@@ -96,10 +96,8 @@ Result<SweepOptions> options_of(const SweepFlags& flags) {
             return Error{Errc::invalid_argument, 0, "--duration 0: nothing would be run"};
         options.seeds = 0;
     } else if (~options.first < options.seeds - 1) {
-        return Error{
-            Errc::invalid_argument, 0,
-            format_text(
-                "--from {}: {} seeds from there go beyond 64 bits", flags.from, flags.seeds)};
+        return usage_error(format_text(
+            "--from {}: {} seeds from there go beyond 64 bits", flags.from, flags.seeds));
     }
     return options;
 }

@@ -38,17 +38,11 @@ Result<void> check_searchable(const Protocol& protocol, std::uint32_t nodes) {
             protocol.search.nodes_max, nodes)};
 }
 
-bool is_known(const engine::ExploreReport& found, const std::string& goal) {
-    return std::any_of(found.goals.begin(), found.goals.end(), [&](const auto& one) {
-        return one.sentence == goal;
-    });
-}
-
 /// A goal that the scenario expects and nobody looked for was not reached.
 void judge(const Scenario& scenario, engine::ExploreReport& found) {
     if (found.verdict != engine::Verdict::pass) return;
     for (const std::string& goal : scenario.expect.goals) {
-        if (is_known(found, goal)) continue;
+        if (std::ranges::contains(found.goals, goal, &engine::ExploredGoal::sentence)) continue;
         found.verdict = engine::Verdict::vacuous;
         found.text = "the search knows no goal: " + goal;
     }

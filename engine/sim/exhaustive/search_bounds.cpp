@@ -63,8 +63,7 @@ constexpr std::array all_bounds{
 constexpr std::string_view nodes_name = "nodes";
 
 bool heeds(const Searching& searching, const Bound& bound) {
-    return std::find(searching.bounds.begin(), searching.bounds.end(), bound.name) !=
-           searching.bounds.end();
+    return std::ranges::contains(searching.bounds, bound.name);
 }
 std::string names_of(const Searching* searching) {
     std::string names(nodes_name);
@@ -77,9 +76,7 @@ Result<void> take(
     SearchBounds& bounds, std::string_view name, std::string_view digits,
     const Searching& searching) {
     const auto wrong = [&](const std::string& why) {
-        return Error{
-            Errc::invalid_argument, 0,
-            "\"" + std::string(name) + "=" + std::string(digits) + "\": " + why};
+        return Error{Errc::invalid_argument, 0, format_text("\"{}={}\": {}", name, digits, why)};
     };
     const auto value = parse_u64(digits);
     if (!value) return wrong(value.error().context);

@@ -3,6 +3,7 @@
 //
 // What a search found as a file, with the path to a violation.
 #include <algorithm>
+#include <functional>
 
 #include <promtact/scenario/read_scenario.hpp>
 #include <promtact/sim/search.hpp>
@@ -71,13 +72,13 @@ class SearchReader {
         report_.wall = std::chrono::nanoseconds(
             static_cast<std::int64_t>(object_.require_u64("wallNs", 0, std::uint64_t{1} << 62)));
         engine::ExploreReport& found = report_.found;
-        found.verdict = verdict();
+        found.verdict = read_verdict(object_);
         found.text = object_.require_string("text");
         read_counts(found);
         found.property = object_.require_string("property");
         found.broken.key = object_.require_string("key");
         found.broken.text = object_.require_string("broken");
-        items("path", [this](ObjectReader& fields) { read_place(fields); });
+        items(object_, "path", [this](ObjectReader& fields) { read_place(fields); });
         object_.finish();
         const bool threw = found.verdict == engine::Verdict::error && found.broken.key == "threw";
         if (threw || found.verdict == engine::Verdict::fail) report_.story.verdict = found.verdict;
@@ -87,29 +88,10 @@ class SearchReader {
     }
 
   private:
-    engine::Verdict verdict() {
-        const std::string word = object_.require_string("verdict");
-        for (const engine::Verdict one : engine::all_verdicts)
-            if (to_string(one) == word) return one;
-        object_.complain("verdict", "is no verdict");
-        return engine::Verdict::error;
-    }
-    /// fn(fields) for every object of an array.
-    template <class Fn>
-    void items(std::string_view name, Fn fn) {
-        if (const JsonValue* array = object_.require_array(name)) each(*array, fn);
-    }
-    template <class Fn>
-    void each(const JsonValue& array, Fn fn) {
-        for (const JsonValue& item : array.children) {
-            if (item.kind != JsonKind::object) {
-                problems_.add(item.at, "must be an object");
-                continue;
-            }
-            ObjectReader fields(item, problems_);
-            fn(fields);
-            fields.finish();
-        }
+    void items(
+        ObjectReader& object, std::string_view name,
+        const std::function<void(ObjectReader&)>& read) {
+        read_objects(object.require_array(name), problems_, "must be an object", read);
     }
     void read_counts(engine::ExploreReport& found) {
         if (const JsonValue* value = object_.require_object("counts")) {
@@ -129,19 +111,12 @@ class SearchReader {
                 found.taken[static_cast<std::size_t>(kind)] = fields.require_u64(to_string(kind));
             fields.finish();
         }
-        items("goals", [&found](ObjectReader& fields) {
-            engine::ExploredGoal goal{.sentence = fields.require_string("goal")};
-            goal.reached = fields.require_bool("reached");
-            goal.depth =
-                static_cast<std::uint32_t>(fields.require_u64("depth", 0, ~std::uint32_t{0}));
-            found.goals.push_back(std::move(goal));
+        items(object_, "goals", [&found](ObjectReader& fields) {
+            found.goals.push_back(
+                {.sentence = fields.require_string("goal"),
+                 .reached = fields.require_bool("reached"),
+                 .depth = static_cast<std::uint32_t>(fields.require_u64("depth", 0, UINT32_MAX))});
         });
-    }
-    Digest128 digest(ObjectReader& fields, std::string_view name) {
-        const auto parsed = parse_digest128(fields.require_string(name));
-        if (parsed) return *parsed;
-        fields.complain(name, "says " + parsed.error().context);
-        return {};
     }
     static NodeId node(ObjectReader& fields, std::string_view name) {
         return NodeId(static_cast<std::uint32_t>(fields.require_u64(name, 0, nodes_max)));
@@ -159,17 +134,15 @@ class SearchReader {
         }
         place.action.node = node(fields, "node");
         place.action.from = node(fields, "from");
-        place.action.message = digest(fields, "message");
+        place.action.message = read_digest(fields, "message");
         place.action.words = fields.require_string("words");
-        place.state = digest(fields, "state");
-        if (const JsonValue* array = fields.require_array("nodes")) {
-            each(*array, [&place](ObjectReader& said) {
-                engine::NodeWords words{.id = node(said, "node")};
-                words.up = said.require_bool("up");
-                words.words = said.require_string("state");
-                place.nodes.push_back(std::move(words));
-            });
-        }
+        place.state = read_digest(fields, "state");
+        items(fields, "nodes", [&place](ObjectReader& said) {
+            place.nodes.push_back(
+                {.id = node(said, "node"),
+                 .up = said.require_bool("up"),
+                 .words = said.require_string("state")});
+        });
         report_.found.path.push_back(place.action);
         report_.story.places.push_back(std::move(place));
     }

@@ -107,10 +107,6 @@ class NodeCluster {
     /// Before the engine exists: takes what the scenario does not say.
     void take_case(const Case& run);
     [[nodiscard]] Revision revision() const { return revision_; }
-    /// Only a run with operations, eventual properties or convergence has one.
-    [[nodiscard]] program::RunSupervisor* oversight() {
-        return oversight_ ? &*oversight_ : nullptr;
-    }
     void end_step();
 
   private:
@@ -118,6 +114,7 @@ class NodeCluster {
 
     Revision revision_ = Revision::current;
     bool lists_nodes_down_ = false;
+    /// Only a run with operations, eventual properties or convergence has one.
     std::optional<program::RunSupervisor> oversight_{};
     std::optional<program::Kills> kills_{};
     NodeWorld world_;
@@ -236,7 +233,7 @@ void expect_after(NodeEngine& run, const Recovery& recovery, engine::Eventually 
 /// The engine checks that the predicate comes to hold, and the oversight that it stays true.
 void expect_predicate(
     NodeEngine& run, NodeCluster& cluster, const NodeOptions<NodeBase>::Property& property) {
-    program::RunSupervisor& oversight = *cluster.oversight();
+    program::RunSupervisor& oversight = *cluster.world().supervisor;
     const auto reason = std::make_shared<std::string>(); // shared by the two functions
     const auto holds = [&cluster, &oversight, property, reason] {
         const Holds result = oversight.on_members(property);
@@ -371,12 +368,11 @@ start_nodes(const std::shared_ptr<const Parts<NodeCluster>>& parts, const Case& 
     std::unique_ptr<NodeCluster> cluster = parts->make(run.scenario);
     cluster->take_case(run);
     NodeWorld& world = cluster->world();
-    program::RunSupervisor* oversight = cluster->oversight();
     auto nodes = with_later_answers(
         std::make_unique<TypedSession<NodeCluster>>(parts, run, std::move(cluster)),
         world.later_answers, world.calls.get());
     if (world.progress) nodes = with_progress(std::move(nodes), *world.progress);
-    return program::with_oversight(std::move(nodes), oversight, world.kills);
+    return program::with_oversight(std::move(nodes), world.supervisor, world.kills);
 }
 
 } // namespace

@@ -14,7 +14,7 @@
 #include "invariants_internal.hpp"
 #include "run/step_watch_internal.hpp"
 #include "serve/node_server_internal.hpp"
-#include "supervisor/kills_internal.hpp"
+#include "supervisor/supervisor_internal.hpp"
 #include "sweep/coverage_internal.hpp"
 
 namespace promtact::sim {

@@ -29,6 +29,7 @@
 
 namespace promtact::sim::program {
 class Kills;
+class RunSupervisor;
 } // namespace promtact::sim::program
 
 namespace promtact::sim::detail {
@@ -99,7 +100,7 @@ struct NodeWorld {
     std::function<Step()> now{};
     /// Appends the next messages that the network gives a node in this step; not always all.
     std::function<void(NodeId, std::vector<const NodeMessage*>&)> arriving{};
-    Supervisor* supervisor = nullptr;
+    program::RunSupervisor* supervisor = nullptr;
     NodeReports* reports = nullptr; // if the nodes may have any
     const NodeOptions<NodeBase>* options = nullptr;
     std::map<std::string, std::uint64_t, std::less<>> claims{}; // how many, by invariant
@@ -143,7 +144,7 @@ class NodeHost final : public Files, private VirtualHost {
     /// Runs a handler that has stopped in a sync to its end. Its effects stay queued.
     void finish_handler();
 
-    // For a Supervisor. A crash drops the functions that have not run.
+    // For a RunSupervisor. A crash drops the functions that have not run.
     /// Runs it as a handler, after the input that the node already has.
     void post(std::function<void()> handler) { inbox_.push_back({now_, std::move(handler)}); }
     /// Calls it once the handler's effects so far have been carried out.

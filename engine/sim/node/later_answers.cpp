@@ -18,7 +18,6 @@ class LaterAnswersSession final : public ForwardingSession {
     LaterAnswersSession(std::unique_ptr<Session> nodes, const LaterAnswers& answers, CallLog* calls)
         : ForwardingSession(std::move(nodes)), answers_(answers), calls_(calls) {}
 
-    bool step() override { return inner().step(); }
     void finish(const std::function<bool()>& give_up) override {
         inner().finish(give_up);
         if (stop()) return;

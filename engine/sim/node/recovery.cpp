@@ -54,8 +54,7 @@ Recovery::Recovery(const NodeOptions<NodeBase>& options, const Case& run) {
 
 std::string Recovery::text() const {
     if (down.empty()) return {};
-    const std::string ids =
-        strings::joined(down, ", ", [](NodeId node) { return std::to_string(node.value()); });
+    const std::string ids = strings::joined(down, ", ", &NodeId::value);
     return down.size() == 1 ? format_text("node {} stays down", ids)
                             : format_text("nodes {} stay down", ids);
 }

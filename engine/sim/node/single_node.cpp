@@ -9,7 +9,6 @@
 #include <cstdlib>
 #include <memory>
 #include <optional>
-#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -62,12 +61,6 @@ class StringCalls final : public WorkloadRun {
 
 /// Reports about the whole cluster have no reader here.
 struct SingleNode::State final : NodeReports {
-    void accepted(NodeId /*node*/, const Offer& /*offer*/) override {}
-    void report_members(
-        NodeId /*node*/, const std::set<NodeId>& /*members*/, std::uint64_t /*version*/) override {}
-    void observe(NodeId /*node*/, const std::string& /*property*/, std::string /*value*/) override {
-    }
-
     NodeOptions<NodeBase> options{};
     engine::Goals goals{};
     Step now{1};

@@ -49,24 +49,11 @@ class NodeReports {
   public:
     virtual ~NodeReports() = default;
 
-    virtual void accepted(NodeId node, const Offer& offer) = 0;
-    virtual void
-    report_members(NodeId node, const std::set<NodeId>& members, std::uint64_t version) = 0;
+    virtual void accepted(NodeId /*node*/, const Offer& /*offer*/) {}
+    virtual void report_members(
+        NodeId /*node*/, const std::set<NodeId>& /*members*/, std::uint64_t /*version*/) {}
     /// value: sorted JSON
-    virtual void observe(NodeId node, const std::string& property, std::string value) = 0;
-};
-
-class Supervisor : public NodeReports {
-  public:
-    /// Before the first step.
-    virtual void attach(ClusterAccess cluster) = 0;
-    /// As Parts::operate.
-    virtual Tried operate(const Operation& operation, std::uint64_t times) = 0;
-    /// changes: the request may change the state
-    virtual Admission admit(NodeId node, const Request& request, bool changes) = 0;
-    virtual void answered(const engine::ClientAnswer& answer) = 0;
-    virtual void crashed(NodeId node) = 0;
-    virtual void end_step() = 0;
+    virtual void observe(NodeId /*node*/, const std::string& /*property*/, std::string /*value*/) {}
 };
 
 } // namespace promtact::sim::detail

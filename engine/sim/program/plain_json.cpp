@@ -14,68 +14,58 @@ constexpr auto ends_plain_string = [](char c) {
     return c == '"' || c == '\\' || c < ' ' || c > '~';
 };
 
-class PlainParser {
+/// Adds spaces between tokens, and builds the values.
+class PlainParser : public CompactScanner {
   public:
-    explicit PlainParser(std::string_view text) : rest_(text) {}
+    using CompactScanner::CompactScanner;
 
-    bool read(JsonValue& value, unsigned depth) {
-        if (take('"')) {
-            value.kind = JsonKind::text;
-            return read_string(value.text);
+    bool read(JsonValue& into, unsigned depth) {
+        if (token("{")) return read_children(into, JsonKind::object, depth);
+        if (take("[")) return read_children(into, JsonKind::array, depth);
+        if (rest_.starts_with('"')) {
+            into.kind = JsonKind::text;
+            return read_string(into.text);
         }
-        if (take('{')) return read_children(value, JsonKind::object, depth);
-        if (take('[')) return read_children(value, JsonKind::array, depth);
-        if (take_word("null")) return true;
-        value.truth = take_word("true");
-        if (value.truth || take_word("false")) {
-            value.kind = JsonKind::boolean;
-            return true;
-        }
-        value.kind = JsonKind::integer;
-        const char* first = rest_.data();
-        const auto [end, error] = std::from_chars(first, first + rest_.size(), value.integer);
-        rest_.remove_prefix(static_cast<std::size_t>(end - first));
-        return error == std::errc{} && (*first != '0' || end == first + 1);
+        if (take("null")) return true;
+        into.truth = take("true");
+        into.kind = into.truth || take("false") ? JsonKind::boolean : JsonKind::integer;
+        return into.kind == JsonKind::boolean || number(into.integer);
     }
-    [[nodiscard]] bool at_end() const { return rest_.empty(); }
 
   private:
     static constexpr std::size_t members_max = 32; // the search for duplicates is quadratic
 
-    bool take(char wanted) {
+    void skip_spaces() {
         while (rest_.starts_with(' '))
             rest_.remove_prefix(1);
-        if (!rest_.starts_with(wanted)) return false;
-        rest_.remove_prefix(1);
-        return true;
     }
-    bool take_word(std::string_view word) {
-        if (!rest_.starts_with(word)) return false;
-        rest_.remove_prefix(word.size());
-        return true;
+    bool token(std::string_view wanted) {
+        skip_spaces();
+        return take(wanted);
     }
     bool read_string(std::string& text) {
-        text.assign(rest_.begin(), std::ranges::find_if(rest_, ends_plain_string));
-        rest_.remove_prefix(text.size());
-        return take_word("\"");
+        skip_spaces();
+        std::string_view plain;
+        if (!string(plain)) return false;
+        text = plain;
+        return true;
     }
-    bool read_children(JsonValue& value, JsonKind kind, unsigned depth) {
+    bool read_children(JsonValue& parent, JsonKind kind, unsigned depth) {
         const bool named = kind == JsonKind::object;
-        value.kind = kind;
-        if (take(named ? '}' : ']')) return true;
+        parent.kind = kind;
+        if (token(named ? "}" : "]")) return true;
         if (depth == plain_depth_max) return false;
-        value.children.reserve(4);
+        parent.children.reserve(4);
         do {
-            JsonValue& child = value.children.emplace_back();
-            if (named && (!take('"') || !read_string(child.name) || !take(':'))) return false;
-            if (named && (value.children.size() > members_max || value.find(child.name) != &child))
+            JsonValue& child = parent.children.emplace_back();
+            if (named && (!read_string(child.name) || !token(":"))) return false;
+            if (named &&
+                (parent.children.size() > members_max || parent.find(child.name) != &child))
                 return false;
             if (!read(child, depth + 1)) return false;
-        } while (take(','));
-        return take(named ? '}' : ']');
+        } while (token(","));
+        return token(named ? "}" : "]");
     }
-
-    std::string_view rest_;
 };
 
 } // namespace

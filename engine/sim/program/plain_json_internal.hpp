@@ -61,7 +61,7 @@ class CompactScanner {
     }
     [[nodiscard]] bool at_end() const { return rest_.empty(); }
 
-  private:
+  protected:
     std::string_view rest_;
 };
 

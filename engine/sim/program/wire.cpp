@@ -418,9 +418,7 @@ Result<Answer> read_answer(std::string_view line, std::uint64_t seq) {
 }
 
 std::string json_ids(const std::vector<NodeId>& nodes) {
-    return "[" +
-           strings::joined(nodes, ",", [](NodeId node) { return std::to_string(node.value()); }) +
-           "]";
+    return "[" + strings::joined(nodes, ",", &NodeId::value) + "]";
 }
 
 } // namespace promtact::sim::program

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <algorithm>
+#include <functional>
 
 #include <promtact/base/numbers.hpp>
 #include <promtact/base/text/format.hpp>
@@ -74,8 +75,7 @@ headline(engine::Verdict verdict, const std::string& property, const std::string
 }
 
 std::string headline(const RunReport& report) {
-    const bool violated = report.stop && report.stop->violation;
-    return headline(report.verdict, violated ? report.stop->violation->property : "", report.text);
+    return headline(report.verdict, outcome_of(report).property, report.text);
 }
 
 int exit_of(engine::Verdict verdict) noexcept {
@@ -197,6 +197,36 @@ bool is_of_schema(
     return found == schema;
 }
 
+engine::Verdict read_verdict(ObjectReader& fields) {
+    const std::string word = fields.require_string("verdict");
+    for (const engine::Verdict one : engine::all_verdicts)
+        if (to_string(one) == word) return one;
+    fields.complain("verdict", "is no verdict");
+    return engine::Verdict::error;
+}
+
+Digest128 read_digest(ObjectReader& fields, std::string_view name) {
+    const auto parsed = parse_digest128(fields.require_string(name));
+    if (parsed) return *parsed;
+    fields.complain(name, "says " + parsed.error().context);
+    return {};
+}
+
+void read_objects(
+    const JsonValue* array, JsonProblems& problems, const std::string& complaint,
+    const std::function<void(ObjectReader&)>& read) {
+    if (array == nullptr) return;
+    for (const JsonValue& item : array->children) {
+        if (item.kind != JsonKind::object) {
+            problems.add(item.at, complaint);
+            continue;
+        }
+        ObjectReader fields(item, problems);
+        read(fields);
+        fields.finish();
+    }
+}
+
 void write_report(
     JsonWriter& json, const std::string& protocol, const Case& run, const RunReport& report) {
     json.field("scenario", run.scenario.name);
@@ -263,9 +293,9 @@ void write_failure(
     JsonWriter& json, const RunReport& report, const Timeline& timeline,
     const std::string& command) {
     json.object("failure");
-    const bool violated = report.stop && report.stop->violation;
-    json.field("property", violated ? report.stop->violation->property : std::string());
-    json.field("key", violated ? report.stop->violation->broken.key : std::string());
+    const Outcome outcome = outcome_of(report);
+    json.field("property", outcome.property);
+    json.field("key", outcome.key);
     json.field("step", report.end.step.value());
     json.field("event", report.end.event);
     json.field("violation_step", failure_step(report).value());

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <deque>
+#include <functional>
 #include <span>
 #include <string>
 
@@ -47,6 +48,14 @@ void write_failure(
 bool is_of_schema(
     ObjectReader& object, JsonProblems& problems, std::string_view schema, std::string_view what);
 
+/// These complain about a member that is anything else.
+engine::Verdict read_verdict(ObjectReader& fields);
+Digest128 read_digest(ObjectReader& fields, std::string_view name);
+/// Reads each item of the array, if there is one. An item that is no object gets the complaint.
+void read_objects(
+    const JsonValue* array, JsonProblems& problems, const std::string& complaint,
+    const std::function<void(ObjectReader&)>& read);
+
 /// What the nodes say of themselves, as the field "nodes" of an object that is open.
 void write_nodes(JsonWriter& json, std::span<const NodeState> nodes);
 /// How often each goal was reached, as the field "goals" of an object that is open.
@@ -58,6 +67,10 @@ std::string sizes_text(const CaseSize& before, const CaseSize& after);
 std::string story_of(const Protocol& protocol, const Recording& recording, bool verbose = false);
 /// The same without any further run, and so with the suspects that the timeline has.
 std::string story_of(const Timeline& timeline, bool verbose = false);
+
+inline bool is_failure(engine::Verdict verdict) {
+    return verdict != engine::Verdict::pass && verdict != engine::Verdict::vacuous;
+}
 
 /// The exit code of a verdict.
 int exit_of(engine::Verdict verdict) noexcept;

@@ -3,12 +3,10 @@
 #include <algorithm>
 #include <csignal>
 #include <cstdint>
-#include <iomanip>
 #include <memory>
 #include <optional>
 #include <set>
 #include <span>
-#include <sstream>
 #include <tuple>
 #include <utility>
 
@@ -21,6 +19,7 @@
 #include <promtact/base/unique_fd.hpp>
 #include <promtact/cli/long_run.hpp>
 #include <promtact/sim/apart.hpp>
+#include <promtact/sim/encoding.hpp>
 
 #include "node/invariants_internal.hpp"
 #include "node/progress_internal.hpp"
@@ -49,7 +48,6 @@ class EndsAfter final : public ForwardingSession {
     EndsAfter(std::unique_ptr<Session> session, Step last)
         : ForwardingSession(std::move(session)), last_(last) {}
     bool step() override { return inner().step() && place().step < last_; }
-    void finish(const std::function<bool()>& give_up) override { inner().finish(give_up); }
 
   private:
     Step last_;
@@ -196,38 +194,6 @@ std::set<std::size_t> named_inputs(const Timeline& timeline) {
     return inputs;
 }
 
-std::string encoded(const Suspects& found) {
-    std::ostringstream out;
-    for (const std::size_t moment : found.messages)
-        out << (found.needed.contains(moment) ? " n " : " m ") << moment;
-    for (const std::size_t moment : found.cleared)
-        out << " c " << moment;
-    if (found.sufficient) {
-        out << " D 0"; // the set exists, though it may be empty
-        for (const std::size_t moment : *found.sufficient)
-            out << " d " << moment;
-    }
-    for (const StateLine& line : found.states)
-        out << " s " << line.position << ' ' << std::quoted(line.text);
-    return out.str();
-}
-
-Suspects decoded(const std::string& text) {
-    Suspects found;
-    std::istringstream in(text);
-    char tag = 0;
-    for (std::size_t index = 0; in >> tag >> index;) {
-        if (tag == 'n' || tag == 'm') found.messages.insert(index);
-        if (tag == 'n') found.needed.insert(index);
-        if (tag == 'c') found.cleared.insert(index);
-        if (tag == 'D') found.sufficient.emplace();
-        if (tag == 'd') found.sufficient->insert(index);
-        if (tag == 's') in >> std::quoted(found.states.emplace_back(StateLine{index}).text);
-    }
-    PROMTACT_ASSERT(in.eof());
-    return found;
-}
-
 class Search {
   public:
     Search(
@@ -247,10 +213,10 @@ class Search {
     void run(const Tell& tell) {
         replays_left_ = std::min(replays_max, affordable_);
         relevance_ = relevance_of(timeline_, {});
-        tell(encoded(result()));
+        tell(to_bytes(result()));
         if (processor_time() >= cpu_time_) return;
         relevance_ = relevance_of(timeline_, StateWatch(timeline_).run(protocol_, run_, network_));
-        tell(encoded(result()));
+        tell(to_bytes(result()));
         // isolated() repeats a crash whatever becomes of the messages.
         if (!timeline_.report.stop->violation || replays_left_ < 2) return;
         // Losing messages would itself prevent progress.
@@ -266,12 +232,12 @@ class Search {
             needed_.insert(group[*last]);
             group.resize(*last);
             groups.push_back(std::move(group));
-            tell(encoded(result()));
+            tell(to_bytes(result()));
         }
-        tell(encoded(result()));
+        tell(to_bytes(result()));
         if (!timeline_.small || gave_up_) return;
         find_sufficient();
-        tell(encoded(result()));
+        tell(to_bytes(result()));
     }
 
   private:
@@ -466,7 +432,7 @@ void add_suspects(
         InterruptGuard::seen);
     StepWatch::note();
     ::alarm(seconds_left);
-    if (child) timeline.suspects = suspects::decoded(child->told);
+    if (child) timeline.suspects = from_bytes<Suspects>(child->told).value_or(Suspects{});
 }
 
 } // namespace promtact::sim

@@ -177,8 +177,7 @@ std::string ViewerPage::render(
     JsonWriter json;
     json.field("schema", "promtact.page/1");
     write_report(json, protocol, run, report);
-    const bool violated = report.stop && report.stop->violation;
-    json.field("property", violated ? report.stop->violation->property : std::string());
+    json.field("property", outcome_of(report).property);
     json.field("headline", headline(report));
     json.field("again", again);
     json.field("divergence", divergence);

@@ -93,8 +93,7 @@ std::vector<engine::PlanProblem> fault_problems(
         std::erase_if(fault.a, scenario::is_role);
         std::erase_if(fault.b, scenario::is_role);
     }
-    for (engine::PlanProblem& problem : engine::PlanCheck(config, members, abilities).run())
-        problems.push_back(std::move(problem));
+    problems.append_range(engine::PlanCheck(config, members, abilities).run());
     return problems;
 }
 

@@ -46,7 +46,7 @@ class CallLog {
     [[nodiscard]] std::string property() const { return run_->property(); }
     HistoryReport check(const std::function<bool()>& give_up);
 
-    // For a Supervisor.
+    // For a RunSupervisor.
     /// Requires: the clients invoke nothing more
     engine::ClientOperation invoke_last(std::uint64_t client, Invocation invocation);
     /// Requires: it is from answer()

@@ -1,14 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include <array>
 #include <cerrno>
 #include <cstdio>
 
-#include <fcntl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include <promtact/base/unique_fd.hpp>
+#include <promtact/base/os/pipe.hpp>
 
 #include "crash_handler_internal.hpp"
 #include "processes_internal.hpp"
@@ -58,25 +56,21 @@ void CrashHandler::on_signal(int signal, siginfo_t* info, void* /*context*/) {
 }
 
 int with_fallback(const std::function<int()>& work, const std::function<int()>& fallback) {
-    std::array<int, 2> ends{};
-    if (::pipe2(ends.data(), O_CLOEXEC) != 0) return work();
-    const UniqueFd read_end(ends[0]);
-    UniqueFd write_end(ends[1]);
-    std::fflush(nullptr); // buffered output must not be written twice
-    const pid_t parent = ::getpid();
-    const pid_t standby = ::fork();
+    Result<Pipe> pipe = open_pipe();
+    if (!pipe) return work();
+    const pid_t standby = fork_tied();
     if (standby < 0) return work();
     if (standby == 0) {
-        write_end.reset();
+        pipe->write.reset();
         char wake = 0;
-        if (!end_with(parent) || ::read(read_end.get(), &wake, 1) != 1) ::_exit(1);
+        if (::read(pipe->read.get(), &wake, 1) != 1) ::_exit(1);
         const int code = fallback();
         std::fflush(nullptr);
         ::_exit(code);
     }
     const CrashHandler handler([&] {
         ::alarm(0); // the standby has its own step limit
-        if (::write(write_end.get(), "!", 1) != 1) return;
+        if (::write(pipe->write.get(), "!", 1) != 1) return;
         const int status = wait_for_exit(standby);
         if (WIFEXITED(status)) ::_exit(WEXITSTATUS(status));
     });

@@ -4,19 +4,19 @@
 #include <cstring>
 #include <memory>
 
-#include <fcntl.h>
 #include <poll.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <unistd.h>
 
+#include <promtact/base/os/pipe.hpp>
 #include <promtact/base/text.hpp>
-#include <promtact/base/unique_fd.hpp>
 #include <promtact/engine/adapter_errors.hpp>
 #include <promtact/sim/run.hpp>
 
 #include "crash_probe_internal.hpp"
 #include "processes_internal.hpp"
+#include "program/failure_text_internal.hpp"
 #include "step_watch_internal.hpp"
 
 namespace promtact::sim {
@@ -89,9 +89,7 @@ class TapeWriter final : public EventSink, public engine::FateEditor {
 std::string cause_in(std::string_view output) {
     constexpr auto npos = std::string_view::npos;
     std::string cause;
-    while (!output.empty()) {
-        const std::string_view line = output.substr(0, output.find('\n'));
-        output.remove_prefix(std::min(output.size(), line.size() + 1));
+    for (const std::string_view line : program::lines_of(output)) {
         if (const std::size_t at = line.find(": Assertion "); at != npos) {
             // "[program: ]file:line: function: Assertion `condition' failed."
             std::size_t end = line.find(": ");
@@ -133,25 +131,20 @@ std::optional<Crash> probe(const std::function<void(Tape&)>& work) {
     if (memory == MAP_FAILED) return std::nullopt;
     const auto unmap = [](Tape* mapped) { ::munmap(mapped, sizeof(Tape)); };
     const std::unique_ptr<Tape, decltype(unmap)> tape(new (memory) Tape, unmap);
-    std::array<int, 2> ends{};
-    if (::pipe2(ends.data(), O_CLOEXEC) != 0) return std::nullopt;
-    const UniqueFd read_end(ends[0]);
-    UniqueFd write_end(ends[1]);
-    std::fflush(nullptr); // buffered output must not be written twice
-    const pid_t parent = ::getpid();
-    const pid_t child = ::fork();
+    Result<Pipe> pipe = open_pipe();
+    if (!pipe) return std::nullopt;
+    const pid_t child = fork_tied();
     if (child < 0) return std::nullopt;
     if (child == 0) {
-        if (!end_with(parent)) ::_exit(0);
         ::prctl(PR_SET_DUMPABLE, 0); // shrinking would leave thousands of core dumps
-        ::dup2(write_end.get(), STDOUT_FILENO);
-        ::dup2(write_end.get(), STDERR_FILENO);
+        ::dup2(pipe->write.get(), STDOUT_FILENO);
+        ::dup2(pipe->write.get(), STDERR_FILENO);
         static_cast<void>(engine::thrown_by("the protocol", [&] { work(*tape); }));
         tape->survived = true;
         ::_exit(0);
     }
-    write_end.reset();
-    const std::string cause = cause_in(last_output(read_end.get(), *tape));
+    pipe->write.reset();
+    const std::string cause = cause_in(last_output(pipe->read.get(), *tape));
     const int status = wait_for_exit(child);
     if (tape->survived) return std::nullopt;
     ++probed_crashes;

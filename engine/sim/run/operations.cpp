@@ -39,9 +39,7 @@ std::vector<std::uint64_t> Operations::counts(const Scenario& scenario) const {
 
 void say_settings(const Scenario& scenario, std::span<const SettingRange> known, const Say& say) {
     for (const Setting& setting : scenario.settings) {
-        const auto range = std::find_if(known.begin(), known.end(), [&](const SettingRange& one) {
-            return one.name == setting.name;
-        });
+        const auto range = std::ranges::find(known, setting.name, &SettingRange::name);
         if (range == known.end() && setting.name == require_liveness_setting) {
             if (setting.value > 1)
                 say("settings." + setting.name, ": setting \"" + setting.name + "\" is 0 or 1");

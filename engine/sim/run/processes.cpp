@@ -70,11 +70,15 @@ int wait_for_exit(int child) {
     return status;
 }
 
-bool end_with(int parent) {
+int fork_tied() {
+    std::fflush(nullptr); // buffered output must not be written twice
+    const pid_t parent = ::getpid();
+    if (const pid_t child = ::fork(); child != 0) return child;
     static_cast<void>(::prctl(PR_SET_PDEATHSIG, SIGKILL));
     for (const int signal : {SIGINT, SIGHUP}) // the terminal's signals are the parent's to answer
         static_cast<void>(std::signal(signal, SIG_IGN));
-    return ::getppid() == parent;
+    if (::getppid() != parent) ::_exit(0);
+    return 0;
 }
 
 Result<Apart> apart(
@@ -84,12 +88,9 @@ Result<Apart> apart(
     if (::pipe2(ends.data(), O_CLOEXEC) != 0) return Error::from_errno(errno, "pipe2");
     const UniqueFd read_end(ends[0]);
     UniqueFd write_end(ends[1]);
-    std::fflush(nullptr); // what is buffered must not be written twice
-    const pid_t parent = ::getpid();
-    const pid_t pid = ::fork();
+    const pid_t pid = fork_tied();
     if (pid < 0) return Error::from_errno(errno, "fork");
     if (pid == 0) {
-        if (!end_with(parent)) ::_exit(0);
         work([&write_end](std::string_view text) { tell(write_end.get(), text); });
         program::end_children();
         ::_exit(work_done);

@@ -16,7 +16,7 @@ std::string how_it_ended(int status);
 /// Waits for a child and returns its waitpid(2) status.
 int wait_for_exit(int child);
 
-/// In a forked process: it ends with its parent. False when that has ended already.
-bool end_with(int parent);
+/// Flushes all streams, and forks a process that ends with this one. Returns as fork(2).
+int fork_tied();
 
 } // namespace promtact::sim

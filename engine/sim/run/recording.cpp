@@ -235,28 +235,14 @@ void write_outcome_fields(JsonWriter& json, const Outcome& outcome) {
 }
 
 Outcome read_outcome_fields(ObjectReader& fields) {
-    Outcome outcome;
-    const std::string verdict = fields.require_string("verdict");
-    const auto known = std::find_if(
-        engine::all_verdicts.begin(), engine::all_verdicts.end(),
-        [&](engine::Verdict one) { return to_string(one) == verdict; });
-    if (known == engine::all_verdicts.end()) {
-        fields.complain("verdict", "is no verdict");
-    } else {
-        outcome.verdict = *known;
-    }
-    outcome.property = fields.require_string("property");
-    outcome.key = fields.require_string("key");
-    outcome.text = fields.require_string("text");
-    outcome.step = fields.require_u64("step");
-    outcome.events = fields.require_u64("events");
-    const auto trace = parse_digest128(fields.require_string("trace"));
-    if (trace) {
-        outcome.trace = *trace;
-    } else {
-        fields.complain("trace", "says " + trace.error().context);
-    }
-    return outcome;
+    return {
+        .verdict = read_verdict(fields),
+        .property = fields.require_string("property"),
+        .key = fields.require_string("key"),
+        .text = fields.require_string("text"),
+        .step = fields.require_u64("step"),
+        .events = fields.require_u64("events"),
+        .trace = read_digest(fields, "trace")};
 }
 
 Recording record(const Protocol& protocol, const Case& run) {
@@ -345,9 +331,9 @@ std::optional<std::string> first_difference(const Recording& a, const Recording&
             to_hex(b.outcome.trace));
     }
     if (as_written(a.outcome) == as_written(b.outcome)) return std::nullopt;
-    return "the same events, but " + std::string(to_string(a.outcome.verdict)) + " " +
-           a.outcome.property + " | " + std::string(to_string(b.outcome.verdict)) + " " +
-           b.outcome.property;
+    return format_text(
+        "the same events, but {} {} | {} {}", to_string(a.outcome.verdict), a.outcome.property,
+        to_string(b.outcome.verdict), b.outcome.property);
 }
 
 } // namespace promtact::sim

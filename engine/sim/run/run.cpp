@@ -238,7 +238,10 @@ class RunGuard {
     static inline thread_local int running = 0;
 };
 
-RunReport run_once(const Protocol& protocol, const Case& run, const RunOptions& options) {
+} // namespace
+
+RunReport
+detail::run_without_probe(const Protocol& protocol, const Case& run, const RunOptions& options) {
     const RunGuard guard;
     Editors editors(run, options.editor);
     const DiskRecorder disks(options.sink);
@@ -272,6 +275,8 @@ RunReport run_once(const Protocol& protocol, const Case& run, const RunOptions& 
     }
 }
 
+namespace {
+
 /// The same run with more steps, until requests make progress again.
 RunReport run_longer(
     const Protocol& protocol, const Case& run, Step deadline, const Interrupted& interrupted) {
@@ -288,18 +293,13 @@ RunReport run_longer(
         ends = !progress->open;
     };
     options.interrupted = [&] { return ends || (interrupted && interrupted()); };
-    return run_once(protocol, longer, options);
+    return detail::run_without_probe(protocol, longer, options);
 }
 
 } // namespace
 
-RunReport
-detail::run_without_probe(const Protocol& protocol, const Case& run, const RunOptions& options) {
-    return run_once(protocol, run, options);
-}
-
 RunReport run_case(const Protocol& protocol, const Case& run, const RunOptions& options) {
-    return probe_the_end(protocol, run, options, run_once(protocol, run, options));
+    return probe_the_end(protocol, run, options, detail::run_without_probe(protocol, run, options));
 }
 
 RunReport probe_the_end(

@@ -284,7 +284,6 @@ class ChaosNode final : private NodeServer, private NodeReports {
         return {};
     }
 
-    void accepted(NodeId /*node*/, const Offer& /*offer*/) override {}
     void report_members(
         NodeId /*node*/, const std::set<NodeId>& members, std::uint64_t version) override {
         tell(

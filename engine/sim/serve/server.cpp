@@ -88,6 +88,7 @@ Result<void> check_settings(
 
 } // namespace
 
+/// It ignores the reports of its node, which only tests compare.
 class Service final : private detail::NodeServer, private detail::NodeReports {
   public:
     Service(detail::ServedProtocol protocol, wire::ClusterFile cluster, std::uint32_t id)
@@ -140,12 +141,6 @@ class Service final : private detail::NodeServer, private detail::NodeReports {
     }
     void handled(const std::vector<detail::Claim>& /*claims*/) override { finished_.clear(); }
     Result<void> receive(const Origin& origin, const Packet& packet) override;
-    // Only tests compare the reports of nodes.
-    void accepted(NodeId /*node*/, const detail::Offer& /*offer*/) override {}
-    void report_members(
-        NodeId /*node*/, const std::set<NodeId>& /*members*/, std::uint64_t /*version*/) override {}
-    void observe(NodeId /*node*/, const std::string& /*property*/, std::string /*value*/) override {
-    }
 
     const std::chrono::nanoseconds date_of_boot_ =
         serving::read_clock(CLOCK_REALTIME) - serving::read_clock(CLOCK_BOOTTIME);

@@ -13,11 +13,40 @@ namespace promtact::sim {
 namespace {
 
 bool cuts_off(const Fault& cut, const engine::FateKey& key) {
-    const auto holds = [](const std::vector<NodeId>& nodes, NodeId id) {
-        return std::find(nodes.begin(), nodes.end(), id) != nodes.end();
+    const bool from = std::ranges::contains(cut.a, key.from);
+    if (cut.kind == FaultKind::link) return from && std::ranges::contains(cut.b, key.to);
+    return from || std::ranges::contains(cut.a, key.to);
+}
+
+Case with_fates_named(const Protocol& protocol, const Case& run, DecisionKey naming) {
+    class Recorder final : public engine::FateEditor, public EventSink {
+      public:
+        void on_event(const engine::Event&, std::string_view) override {}
+        void on_send(Step step, std::uint64_t) override { now_ = step.value(); }
+        void edit(const engine::FateKey& key, engine::Fate& fate) override {
+            auto& [step, count] = places_[{key.from, key.to}];
+            if (step != now_) count = 0;
+            step = now_;
+            const std::uint64_t position =
+                by_index ? count++ : ChoicePosition::at(now_, count++).value;
+            if (!fate.is_neutral()) book[{key.from, key.to, position}] = fate;
+        }
+
+        bool by_index = false; // then it is not the sink, and sees no step
+        engine::FateBook book{};
+
+      private:
+        std::uint64_t now_ = 0;
+        std::map<std::pair<NodeId, NodeId>, std::pair<std::uint64_t, std::uint32_t>> places_{};
     };
-    if (cut.kind == FaultKind::link) return holds(cut.a, key.from) && holds(cut.b, key.to);
-    return holds(cut.a, key.from) || holds(cut.a, key.to);
+    Recorder recorder;
+    recorder.by_index = naming == DecisionKey::index;
+    EventSink* sink = recorder.by_index ? nullptr : &recorder;
+    static_cast<void>(run_case(protocol, run, {.sink = sink, .editor = &recorder}));
+    Case named = run;
+    named.scenario.key = naming;
+    named.fates = std::move(recorder.book);
+    return named;
 }
 
 } // namespace
@@ -81,8 +110,7 @@ Case without_node(const Case& all, NodeId node) {
     std::erase_if(run.scenario.operations, [&](Operation& operation) {
         const bool named = !operation.nodes.empty();
         std::erase(operation.nodes, node);
-        std::transform(
-            operation.nodes.begin(), operation.nodes.end(), operation.nodes.begin(), moved);
+        std::ranges::transform(operation.nodes, operation.nodes.begin(), moved);
         return named && operation.nodes.empty();
     });
     if (!all.fates) return run;
@@ -96,29 +124,11 @@ Case without_node(const Case& all, NodeId node) {
 }
 
 Case with_fates_by_time(const Protocol& protocol, const Case& run) {
-    class Recorder final : public engine::FateEditor, public EventSink {
-      public:
-        void on_event(const engine::Event&, std::string_view) override {}
-        void on_send(Step step, std::uint64_t) override { now_ = step.value(); }
-        void edit(const engine::FateKey& key, engine::Fate& fate) override {
-            auto& [step, count] = places_[{key.from, key.to}];
-            if (step != now_) count = 0;
-            step = now_;
-            const std::uint64_t position = ChoicePosition::at(now_, count++).value;
-            if (!fate.is_neutral()) book[{key.from, key.to, position}] = fate;
-        }
-        engine::FateBook book{};
+    return with_fates_named(protocol, run, DecisionKey::time_and_ordinal);
+}
 
-      private:
-        std::uint64_t now_ = 0;
-        std::map<std::pair<NodeId, NodeId>, std::pair<std::uint64_t, std::uint32_t>> places_{};
-    };
-    Recorder recorder;
-    static_cast<void>(run_case(protocol, run, {.sink = &recorder, .editor = &recorder}));
-    Case named = run;
-    named.scenario.key = DecisionKey::time_and_ordinal;
-    named.fates = std::move(recorder.book);
-    return named;
+Case with_fates_by_index(const Protocol& protocol, const Case& run) {
+    return with_fates_named(protocol, run, DecisionKey::index);
 }
 
 std::vector<Fault> cuts_for_losses(const Case& run) {

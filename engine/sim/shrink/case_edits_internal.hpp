@@ -12,6 +12,11 @@
 
 namespace promtact::sim {
 
+/// A restart is a short crash.
+inline bool is_crash_kind(FaultKind kind) {
+    return kind == FaultKind::crash || kind == FaultKind::restart;
+}
+
 /// With an id for every fault, as a file has them.
 Case numbered(Case run);
 
@@ -33,6 +38,9 @@ Case without_node(const Case& all, NodeId node);
 std::uint64_t step_of(const engine::FateKey& key);
 /// The same run, with its fates named by time, so that cuts can explain them.
 Case with_fates_by_time(const Protocol& protocol, const Case& run);
+/// The same run, with its fates named by the index on their link. Where one is left out, the others
+/// keep their names even when what happens shifts in time.
+Case with_fates_by_index(const Protocol& protocol, const Case& run);
 
 /// Cuts of a link or of a node, each of which can take the place of two or more messages that were
 /// lost one by one; those that explain most come first. None when fates are named by their index,

@@ -13,9 +13,7 @@ namespace promtact::sim {
 namespace {
 
 auto crash_count(const Case& run) {
-    return std::ranges::count_if(run.scenario.faults, [](const Fault& fault) {
-        return fault.kind == FaultKind::crash || fault.kind == FaultKind::restart;
-    });
+    return std::ranges::count_if(run.scenario.faults, is_crash_kind, &Fault::kind);
 }
 
 /// The longest delay of a message that is sent when the bound counts.

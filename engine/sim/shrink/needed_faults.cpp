@@ -56,11 +56,6 @@ bool keep_needed(
     return true;
 }
 
-/// A restart is a short crash, so whoever rules out one means both.
-bool is_crash_kind(FaultKind kind) {
-    return kind == FaultKind::crash || kind == FaultKind::restart;
-}
-
 /// A seed needs many faults only for their effect on its timing, which its shrunk case shows. That
 /// may have lost or late messages in place of any fault but a crash.
 bool may_remain_in(const Case& shrunk, FaultKind kind) {

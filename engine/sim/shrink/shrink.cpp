@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <algorithm>
-#include <map>
 #include <optional>
+#include <set>
 #include <utility>
 
 #include <promtact/base/assert.hpp>
@@ -92,7 +92,7 @@ class Shrinker {
             shrink_operations();
             shrink_workload();
             shrink_commands();
-            shrink_restarts();
+            shrink_numbered(restarts_, &Case::without_restarts);
             shrink_nodes();
             tighten();
             shrink_fates();
@@ -296,7 +296,8 @@ class Shrinker {
     /// From here on fates say what chance and faults of links said.
     void make_fates_explicit() {
         if (exhausted()) return;
-        const Case recorded = by_index_ ? with_fates_by_index() : with_fates(protocol_, best_);
+        const Case recorded =
+            by_index_ ? with_fates_by_index(protocol_, best_) : with_fates(protocol_, best_);
         if (!try_case(recorded)) return;
         Case bare = recorded;
         bare.scenario.drop = Ppm{};
@@ -306,28 +307,6 @@ class Shrinker {
             return !engine::is_link_fault(fault.kind) || orders_links(fault);
         });
         static_cast<void>(try_case(bare));
-    }
-    /// Fates named by the index on their link: where one is left out, the others keep their names
-    /// even when what happens shifts in time.
-    Case with_fates_by_index() {
-        class Recorder final : public engine::FateEditor {
-          public:
-            void edit(const engine::FateKey& key, engine::Fate& fate) override {
-                engine::FateKey named{.from = key.from, .to = key.to};
-                named.position = next_[{key.from, key.to}]++;
-                if (!fate.is_neutral()) book[named] = fate;
-            }
-            engine::FateBook book{};
-
-          private:
-            std::map<std::pair<NodeId, NodeId>, std::uint64_t> next_{};
-        };
-        Recorder recorder;
-        static_cast<void>(run_case(protocol_, best_, {.editor = &recorder}));
-        Case run = best_;
-        run.scenario.key = DecisionKey::index;
-        run.fates = std::move(recorder.book);
-        return run;
     }
     /// Restarts become faults, so that they stay what they are when nodes leave. restartEvery acts
     /// at the end of its step, a fault at the beginning of the next.
@@ -407,20 +386,14 @@ class Shrinker {
             return smaller(
                 *requests_, [this](const auto& kept) { return try_planned(best_, kept); });
         }
-        const Case all = best_;
-        const std::uint64_t count = commands_;
-        smaller(numbers(count, all.without_commands), [&](const std::vector<std::uint64_t>& kept) {
-            Case candidate = all;
-            candidate.without_commands = all_but(count, kept);
-            return try_case(candidate);
-        });
+        shrink_numbered(commands_, &Case::without_commands);
     }
-    void shrink_restarts() {
+
+    void shrink_numbered(std::uint64_t count, std::set<std::uint64_t> Case::* without) {
         const Case all = best_;
-        const std::uint64_t count = restarts_;
-        smaller(numbers(count, all.without_restarts), [&](const std::vector<std::uint64_t>& kept) {
+        smaller(numbers(count, all.*without), [&](const std::vector<std::uint64_t>& kept) {
             Case candidate = all;
-            candidate.without_restarts = all_but(count, kept);
+            candidate.*without = all_but(count, kept);
             return try_case(candidate);
         });
     }
@@ -432,11 +405,8 @@ class Shrinker {
         // In the order of links, then of time: what belongs together lies together once this way,
         // once that.
         by_time_ = !by_time_;
-        if (by_time_) {
-            std::stable_sort(fates.begin(), fates.end(), [](const auto& a, const auto& b) {
-                return a.first.position < b.first.position;
-            });
-        }
+        if (by_time_)
+            std::ranges::stable_sort(fates, {}, [](const auto& one) { return one.first.position; });
         smaller(fates, [&](const std::vector<std::pair<engine::FateKey, engine::Fate>>& kept) {
             Case candidate = all;
             candidate.fates = engine::FateBook(kept.begin(), kept.end());
@@ -461,9 +431,7 @@ class Shrinker {
     /// "Node 1 is cut off for a while" is easier to follow than which of its messages were lost.
     void join_losses() {
         const auto fails = [this](const Fault& cut) { return try_case(with_cut(best_, cut)); };
-        for (bool joined = true; joined && !exhausted();) {
-            const std::vector<Fault> cuts = cuts_for_losses(best_);
-            joined = std::any_of(cuts.begin(), cuts.end(), fails);
+        while (!exhausted() && std::ranges::any_of(cuts_for_losses(best_), fails)) {
         }
     }
     /// A fate becomes a simpler one: a message that is late is lost instead, or less late. Then

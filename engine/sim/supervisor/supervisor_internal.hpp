@@ -22,19 +22,22 @@
 
 namespace promtact::sim::program {
 
-class RunSupervisor final : public detail::Supervisor, private engine::FateEditor {
+class RunSupervisor final : public detail::NodeReports, private engine::FateEditor {
   public:
     /// Lifetime: the options outlive it.
     RunSupervisor(
         const NodeOptions<NodeBase>& options, const Case& run, const detail::Recovery& recovery);
 
     // For the cluster.
-    void attach(detail::ClusterAccess cluster) override;
-    Tried operate(const Operation& operation, std::uint64_t times) override;
-    detail::Admission admit(NodeId node, const Request& request, bool changes) override;
-    void answered(const engine::ClientAnswer& answer) override;
-    void crashed(NodeId node) override;
-    void end_step() override;
+    /// Before the first step.
+    void attach(detail::ClusterAccess cluster);
+    /// As Parts::operate.
+    Tried operate(const Operation& operation, std::uint64_t times);
+    /// changes: the request may change the state
+    detail::Admission admit(NodeId node, const Request& request, bool changes);
+    void answered(const engine::ClientAnswer& answer);
+    void crashed(NodeId node);
+    void end_step();
 
     // For the nodes.
     void accepted(NodeId node, const detail::Offer& offer) override;

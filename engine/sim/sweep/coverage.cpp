@@ -5,21 +5,19 @@
 #include <tuple>
 #include <utility>
 
+#include <promtact/base/counted.hpp>
 #include <promtact/base/text/format.hpp>
 #include <promtact/sim/operations.hpp>
 
 #include "coverage_internal.hpp"
 #include "node/progress_internal.hpp"
 #include "node/recovery_internal.hpp"
+#include "report/report_internal.hpp"
 
 namespace promtact::sim {
 namespace {
 
 constexpr std::array<std::string_view, 3> property_kinds{"safety", "liveness", "history"};
-
-std::string times_text(std::uint64_t evaluations) {
-    return format_text("{} evaluation{}", evaluations, evaluations == 1 ? "" : "s");
-}
 
 template <class Property>
 std::string_view optional_mark(const Property& one) {
@@ -150,11 +148,12 @@ std::string coverage_text(std::span<const PropertyCount> properties, bool stoppe
     std::string text;
     for (const PropertyCount& one : properties) {
         if (one.unchecked.empty()) {
-            text += format_text("checked   {}: {}\n", one.name, times_text(one.evaluations));
+            text += format_text(
+                "checked   {}: {}\n", one.name, strings::counted(one.evaluations, "evaluation"));
         } else if (!stopped) {
             text += format_text(
                 "unchecked {}{}: {}; {}\n", one.name, optional_mark(one),
-                times_text(one.evaluations), one.unchecked);
+                strings::counted(one.evaluations, "evaluation"), one.unchecked);
         }
     }
     return text;
@@ -171,7 +170,7 @@ std::string coverage_text(std::span<const PropertyTotal> totals, std::uint64_t r
         text += format_text(
             "{:<9} {}{}: {}, decided in {} of {} runs{}\n",
             one.checked > 0 ? "checked" : "unchecked", one.name, optional_mark(one),
-            times_text(one.evaluations), one.checked, runs,
+            strings::counted(one.evaluations, "evaluation"), one.checked, runs,
             one.open > 0 ? format_text(", {} ended before its deadline", one.open) : "");
     }
     return text;
@@ -180,8 +179,7 @@ std::string coverage_text(std::span<const PropertyTotal> totals, std::uint64_t r
 std::string forgotten_text(std::uint64_t requests) {
     if (requests == 0) return {};
     return format_text(
-        "note      a healthy node never answered {} request{}\n", requests,
-        requests == 1 ? "" : "s");
+        "note      a healthy node never answered {}\n", strings::counted(requests, "request"));
 }
 
 void write_properties(JsonWriter& json, std::span<const PropertyCount> properties) {
@@ -217,14 +215,7 @@ void write_properties(JsonWriter& json, std::span<const PropertyTotal> totals) {
 
 std::vector<PropertyTotal> read_properties(ObjectReader& object, JsonProblems& problems) {
     std::vector<PropertyTotal> totals;
-    const JsonValue* array = object.optional_array("properties");
-    if (array == nullptr) return totals;
-    for (const JsonValue& item : array->children) {
-        if (item.kind != JsonKind::object) {
-            problems.add(item.at, "a property is an object");
-            continue;
-        }
-        ObjectReader fields(item, problems);
+    const auto read = [&totals](ObjectReader& fields) {
         PropertyTotal one{.name = fields.require_string("property")};
         const auto* kind = std::ranges::find(property_kinds, fields.require_string("kind"));
         if (kind == property_kinds.end()) {
@@ -237,9 +228,9 @@ std::vector<PropertyTotal> read_properties(ObjectReader& object, JsonProblems& p
         one.checked = fields.require_u64("runsChecked");
         one.open = fields.require_u64("runsOpen");
         one.due = fields.require_u64("runsDue");
-        fields.finish();
         add_total(totals, one);
-    }
+    };
+    read_objects(object.optional_array("properties"), problems, "a property is an object", read);
     return totals;
 }
 

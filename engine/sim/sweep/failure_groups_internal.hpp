@@ -4,6 +4,7 @@
 // A sweep's failures by property, so that a frequent one hides no other.
 #pragma once
 
+#include <algorithm>
 #include <vector>
 
 #include <promtact/sim/sweep.hpp>
@@ -17,6 +18,10 @@ using FailureGroup = std::vector<const SweepFailure*>;
 /// Requires: the failures are in the order of their seeds. Lifetime: that of the failures
 std::vector<FailureGroup> failure_groups(const std::vector<SweepFailure>& failures);
 
+/// Seeds may wrap around after `first`.
+inline void sort_by_seed(std::vector<SweepFailure>& failures, std::uint64_t first) {
+    std::ranges::sort(failures, {}, [first](const SweepFailure& one) { return one.seed - first; });
+}
 /// Keeps failures_max: the first of each group, and then the lowest seeds.
 void limit_failures(std::vector<SweepFailure>& failures);
 

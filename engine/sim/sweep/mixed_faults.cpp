@@ -24,12 +24,8 @@ constexpr std::uint64_t drift_ppm_max = 20'000;
 /// Faults this close fall into the same round of messages or the same sync.
 constexpr std::uint64_t coincidence_steps = 8;
 
-bool is_crash_or_restart(const Fault& fault) {
-    return fault.kind == FaultKind::crash || fault.kind == FaultKind::restart;
-}
-
 bool stops_nodes(const Fault& fault) {
-    return is_crash_or_restart(fault) || fault.kind == FaultKind::pause;
+    return is_crash_kind(fault.kind) || fault.kind == FaultKind::pause;
 }
 
 bool cuts_nodes_off(const Fault& fault) {
@@ -183,7 +179,7 @@ void omit_late_restarts(Case& run, std::size_t own) {
         return;
     const Step from(draws.between(1, std::max<std::uint64_t>(run.scenario.steps, 1)));
     const auto is_late = [from](const Fault& one) {
-        return is_crash_or_restart(one) && one.start >= from;
+        return is_crash_kind(one.kind) && one.start >= from;
     };
     if (std::ranges::none_of(scripted, is_late)) return;
     std::size_t index = 0;

@@ -4,6 +4,7 @@
 
 #include <promtact/base/choice.hpp>
 #include <promtact/base/numbers.hpp>
+#include <promtact/base/text.hpp>
 #include <promtact/base/text/format.hpp>
 #include <promtact/sim/aim.hpp>
 #include <promtact/sim/strategy.hpp>
@@ -30,8 +31,7 @@ bool is_drawn(FaultKind kind) noexcept {
     return !is_kernel_only(kind) && kind != FaultKind::disk && kind != FaultKind::rate;
 }
 bool is_possible(FaultKind kind, const engine::Abilities& abilities) {
-    const bool crash = kind == FaultKind::crash || kind == FaultKind::restart;
-    return is_drawn(kind) && (!crash || abilities.crash);
+    return is_drawn(kind) && (!is_crash_kind(kind) || abilities.crash);
 }
 /// Whether a cluster of so many nodes has what it is between.
 bool has_ends(FaultKind kind, std::uint32_t nodes) noexcept {
@@ -242,24 +242,20 @@ FaultWeights FaultWeights::usual() {
 
 bool can_draw(
     const FaultWeights& weights, const Scenario& scenario, const engine::Abilities& abilities) {
-    return std::any_of(
-        weights.weights.begin(), weights.weights.end(), [&](const FaultWeights::Weight& one) {
-            return one.weight > 0 && is_possible(one.kind, abilities) &&
-                   has_ends(one.kind, scenario.nodes);
-        });
+    return std::ranges::any_of(weights.weights, [&](const FaultWeights::Weight& one) {
+        return one.weight > 0 && is_possible(one.kind, abilities) &&
+               has_ends(one.kind, scenario.nodes);
+    });
 }
 
 namespace {
 
 /// For messages: every kind that has a weight.
 std::string drawn_kinds() {
-    std::string names;
-    for (const FaultKind kind : all_fault_kinds) {
-        if (!is_drawn(kind)) continue;
-        names += names.empty() ? "" : ", ";
-        names += to_string(kind);
-    }
-    return names;
+    std::vector<std::string_view> names;
+    for (const FaultKind kind : all_fault_kinds)
+        if (is_drawn(kind)) names.push_back(to_string(kind));
+    return strings::joined(names);
 }
 
 } // namespace
@@ -292,13 +288,9 @@ Result<FaultWeights> FaultWeights::parse(std::string_view text) {
 }
 
 std::string text_of(const StrategyOptions& options) {
-    std::string text(to_string(options.kind));
-    text += format_text(", {} faults of", options.faults);
-    for (const FaultWeights::Weight& one : options.weights.weights) {
-        text += ' ';
-        text += to_string(one.kind);
-        text += "=" + std::to_string(one.weight);
-    }
+    std::string text = format_text("{}, {} faults of", to_string(options.kind), options.faults);
+    for (const FaultWeights::Weight& one : options.weights.weights)
+        text += format_text(" {}={}", to_string(one.kind), one.weight);
     return format_text("{}, delays up to {}, {} changes", text, options.delay_max, options.changes);
 }
 

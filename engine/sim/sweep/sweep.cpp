@@ -6,7 +6,6 @@
 #include <array>
 #include <cerrno>
 #include <csignal>
-#include <cstdio>
 #include <optional>
 
 #include <fcntl.h>
@@ -88,7 +87,7 @@ class Sweep {
         for (std::uint32_t n = 0; n < workers_.size(); ++n)
             PROMTACT_TRY(start(n));
         gate_.open();
-        while (alive() > 0) {
+        while (std::ranges::any_of(workers_, [](const Worker& one) { return one.pid >= 0; })) {
             wait_for_failures();
             PROMTACT_TRY(reap());
             end_late_seeds();
@@ -114,10 +113,6 @@ class Sweep {
             sum += slot.seeds;
         return sum;
     }
-    [[nodiscard]] std::size_t alive() const {
-        return static_cast<std::size_t>(std::count_if(
-            workers_.begin(), workers_.end(), [](const Worker& one) { return one.pid >= 0; }));
-    }
     [[nodiscard]] bool is_over() const {
         const SweepControl& control = shared_.control();
         if (control.last != ~std::uint64_t{0}) return true;
@@ -141,12 +136,9 @@ class Sweep {
             return Error::from_errno(errno, "pipe2 for a sweep");
         UniqueFd read_end(ends[0]);
         UniqueFd write_end(ends[1]);
-        std::fflush(nullptr); // what is buffered must not be written twice
-        const pid_t parent = ::getpid();
-        const pid_t pid = ::fork();
+        const pid_t pid = fork_tied();
         if (pid < 0) return Error::from_errno(errno, "fork for a sweep");
         if (pid == 0) {
-            if (!end_with(parent)) ::_exit(0);
             gate_.wait();
             if (protocol_.name.starts_with(program::name_prefix))
                 program::pin_worker(n, options_.jobs);
@@ -161,19 +153,12 @@ class Sweep {
 
     void wait_for_failures() {
         std::vector<pollfd> polled;
-        for (const Worker& worker : workers_) {
-            if (worker.pid >= 0)
-                polled.push_back({.fd = worker.failures.get(), .events = POLLIN, .revents = 0});
-        }
+        polled.reserve(workers_.size());
+        for (const Worker& worker : workers_) // poll() skips the -1 of one that has ended
+            polled.push_back({.fd = worker.failures.get(), .events = POLLIN, .revents = 0});
         static_cast<void>(::poll(polled.data(), polled.size(), worker_poll_ms));
-        for (const pollfd& one : polled) {
-            if ((one.revents & POLLIN) == 0) continue;
-            const auto worker =
-                std::find_if(workers_.begin(), workers_.end(), [&](const Worker& w) {
-                    return w.failures.get() == one.fd;
-                });
-            read_some(*worker);
-        }
+        for (std::size_t n = 0; n < workers_.size(); ++n)
+            if ((polled[n].revents & POLLIN) != 0) read_some(workers_[n]);
     }
     /// False at the end of the pipe.
     bool read_some(Worker& worker) {
@@ -181,11 +166,11 @@ class Sweep {
         const ssize_t got = ::read(worker.failures.get(), buffer.data(), buffer.size());
         if (got <= 0) return false;
         worker.bytes.append(buffer.data(), static_cast<std::size_t>(got));
-        for (SweepFailure& failure : take_failures(worker.bytes)) {
-            if (failure.outcome.verdict == engine::Verdict::pass) {
-                worker.last_case = std::move(failure.case_text);
+        while (std::optional<SweepFailure> failure = take_failure(worker.bytes)) {
+            if (failure->outcome.verdict == engine::Verdict::pass) {
+                worker.last_case = std::move(failure->case_text);
             } else {
-                add(std::move(failure));
+                add(*std::move(failure));
             }
         }
         return true;
@@ -283,10 +268,7 @@ class Sweep {
         }
         ++slot.verdicts[static_cast<std::size_t>(outcome.verdict)];
         add(std::move(failure));
-        if (options_.keep_going) return;
-        std::uint64_t last = shared_.control().last;
-        while (index < last && !shared_.control().last.compare_exchange_weak(last, index)) {
-        }
+        if (!options_.keep_going) shared_.control().stop_after(index);
     }
 
     /// When all that was handed out is done, tells of it and hands out more.
@@ -313,32 +295,18 @@ class Sweep {
         SweepTotals& totals = report_.totals;
         totals = base_;
         for (const SweepSlot& slot : shared_.slots()) {
-            totals.seeds += slot.seeds;
-            totals.steps += slot.steps;
-            totals.deliveries += slot.deliveries;
-            totals.twins += slot.twins;
-            totals.forgotten += slot.forgotten;
+            add_counts(totals, slot);
             slot.properties.add_to(totals.properties);
-            for (std::size_t i = 0; i < totals.verdicts.size(); ++i)
-                totals.verdicts[i] += slot.verdicts[i];
-            for (std::size_t i = 0; i < totals.struck.size(); ++i)
-                totals.struck[i] += slot.struck[i];
         }
         for (std::size_t i = 0; i < totals.faults.size(); ++i)
             totals.faults[i] += shared_.faults()[i];
         for (std::size_t i = 0; i < totals.goals.size(); ++i)
             totals.goals[i].times += shared_.goals()[i];
         report_.wall = base_wall_ + (clock_.now() - begin_);
-        std::sort(
-            report_.failures.begin(), report_.failures.end(),
-            [&](const SweepFailure& a, const SweepFailure& b) {
-                return a.seed - options_.first < b.seed - options_.first;
-            });
+        sort_by_seed(report_.failures, options_.first);
         // Those behind a failure that ended the sweep are run again when it goes on.
-        const auto twice = std::unique(
-            report_.failures.begin(), report_.failures.end(),
-            [](const SweepFailure& a, const SweepFailure& b) { return a.seed == b.seed; });
-        report_.failures.erase(twice, report_.failures.end());
+        const auto twice = std::ranges::unique(report_.failures, {}, &SweepFailure::seed);
+        report_.failures.erase(twice.begin(), twice.end());
         limit_failures(report_.failures);
     }
     Result<SweepReport> finished() {

@@ -16,6 +16,7 @@
 #include "coverage_internal.hpp"
 #include "failure_groups_internal.hpp"
 #include "report/report_internal.hpp"
+#include "sweep_shared_internal.hpp"
 
 namespace promtact::sim {
 namespace {
@@ -139,10 +140,12 @@ class SweepReader {
             totals.faults = unsigned_items(*array, problems_);
         if (totals.faults.size() != report_.scenario.faults.size())
             fields.complain("faults", "must be one number for each fault of the scenario");
-        if (const JsonValue* array = fields.require_array("goals")) {
-            for (const JsonValue& item : array->children)
-                read_goal(item);
-        }
+        const auto read_goal = [&totals](ObjectReader& goal) {
+            totals.goals.push_back(
+                {goal.require_string("goal"), goal.require_u64("reached"),
+                 goal.optional_bool("seldom").value_or(false)});
+        };
+        read_objects(fields.require_array("goals"), problems_, "a goal is an object", read_goal);
         totals.properties = read_properties(fields, problems_);
         fields.finish();
     }
@@ -156,39 +159,19 @@ class SweepReader {
         if (counts.size() != N) return fields.complain(name, complaint);
         std::copy(counts.begin(), counts.end(), into.begin());
     }
-    void read_goal(const JsonValue& value) {
-        if (value.kind != JsonKind::object) return problems_.add(value.at, "a goal is an object");
-        ObjectReader fields(value, problems_);
-        report_.totals.goals.push_back(
-            {fields.require_string("goal"), fields.require_u64("reached"),
-             fields.optional_bool("seldom").value_or(false)});
-        fields.finish();
-    }
     void read_failures() {
-        const JsonValue* array = object_.require_array("failures");
-        if (array == nullptr) return;
-        for (const JsonValue& item : array->children) {
-            if (item.kind != JsonKind::object) {
-                problems_.add(item.at, "a failure is an object");
-                continue;
-            }
-            ObjectReader fields(item, problems_);
-            SweepFailure failure{.seed = seed(fields, "seed")};
-            failure.outcome = read_outcome_fields(fields);
-            failure.ended_process = fields.require_bool("endedProcess");
-            fields.finish();
-            report_.failures.push_back(std::move(failure));
-        }
+        const auto read = [this](ObjectReader& fields) {
+            report_.failures.push_back(
+                {seed(fields, "seed"), read_outcome_fields(fields),
+                 fields.require_bool("endedProcess")});
+        };
+        read_objects(object_.require_array("failures"), problems_, "a failure is an object", read);
     }
 
     JsonProblems& problems_;
     ObjectReader object_;
     SweepReport report_{};
 };
-
-} // namespace
-
-namespace {
 
 struct UntestedItem {
     std::string item;
@@ -378,7 +361,7 @@ Result<SweepReport> merge(const std::vector<SweepReport>& reports) {
                 "shards {} and {} were run by different builds of the program", sum.shard.index,
                 one.shard.index));
         }
-        if (std::find(sum.merged.begin(), sum.merged.end(), one.shard) != sum.merged.end())
+        if (std::ranges::contains(sum.merged, one.shard))
             return refuse(format_text("shard {} is given twice", one.shard.index));
         sum.merged.push_back(one.shard);
         if (n == 0) continue;
@@ -388,17 +371,9 @@ Result<SweepReport> merge(const std::vector<SweepReport>& reports) {
         sum.done += one.done;
         sum.wall = std::max(sum.wall, one.wall);
         SweepTotals& totals = sum.totals;
-        totals.seeds += one.totals.seeds;
-        totals.steps += one.totals.steps;
-        totals.deliveries += one.totals.deliveries;
-        totals.twins += one.totals.twins;
-        totals.forgotten += one.totals.forgotten;
-        for (std::size_t i = 0; i < totals.verdicts.size(); ++i)
-            totals.verdicts[i] += one.totals.verdicts[i];
+        add_counts(totals, one.totals);
         for (std::size_t i = 0; i < totals.faults.size(); ++i)
             totals.faults[i] += one.totals.faults[i];
-        for (std::size_t i = 0; i < totals.struck.size(); ++i)
-            totals.struck[i] += one.totals.struck[i];
         for (const PropertyTotal& property : one.totals.properties)
             add_total(totals.properties, property);
         constexpr auto name = &engine::Goals::Goal::sentence;
@@ -408,11 +383,7 @@ Result<SweepReport> merge(const std::vector<SweepReport>& reports) {
             totals.goals[i].times += one.totals.goals[i].times;
         sum.failures.insert(sum.failures.end(), one.failures.begin(), one.failures.end());
     }
-    std::sort(
-        sum.failures.begin(), sum.failures.end(),
-        [&](const SweepFailure& a, const SweepFailure& b) {
-            return a.seed - sum.first < b.seed - sum.first;
-        });
+    sort_by_seed(sum.failures, sum.first);
     limit_failures(sum.failures);
     return sum;
 }

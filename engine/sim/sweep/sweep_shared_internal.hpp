@@ -9,6 +9,7 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <new>
 #include <span>
 
@@ -89,6 +90,20 @@ struct alignas(64) SweepSlot {
     SharedProperties properties{};
 };
 
+/// Adds the counts that a SweepSlot and SweepTotals have in common.
+template <class Counts>
+void add_counts(SweepTotals& totals, const Counts& more) {
+    totals.seeds += more.seeds;
+    totals.steps += more.steps;
+    totals.deliveries += more.deliveries;
+    totals.twins += more.twins;
+    totals.forgotten += more.forgotten;
+    for (std::size_t i = 0; i < totals.verdicts.size(); ++i)
+        totals.verdicts[i] += more.verdicts[i];
+    for (std::size_t i = 0; i < totals.struck.size(); ++i)
+        totals.struck[i] += more.struck[i];
+}
+
 struct SweepControl {
     SharedCount next{};                  // index to hand out
     SharedCount limit{};                 // handed out so far only below
@@ -96,6 +111,12 @@ struct SweepControl {
     std::atomic<bool> stop{false};       // hand out nothing more
     std::atomic<bool> abandoned{false};  // no pass can follow, so the last audit is not needed
     SharedCount begun{};                 // how many seeds
+
+    void stop_after(std::uint64_t index) {
+        std::uint64_t known = last;
+        while (index < known && !last.compare_exchange_weak(known, index)) {
+        }
+    }
 };
 
 /// The mapping. Counts of faults and goals follow the slots.
@@ -109,21 +130,6 @@ class SweepShared {
         if (memory == MAP_FAILED) return Error::from_errno(errno, "mmap for a sweep");
         return SweepShared(memory, bytes, jobs, faults, goals);
     }
-    SweepShared(SweepShared&& other) noexcept { *this = std::move(other); }
-    SweepShared& operator=(SweepShared&& other) noexcept {
-        std::swap(memory_, other.memory_);
-        std::swap(bytes_, other.bytes_);
-        std::swap(control_, other.control_);
-        std::swap(slots_, other.slots_);
-        std::swap(faults_, other.faults_);
-        std::swap(goals_, other.goals_);
-        return *this;
-    }
-    SweepShared(const SweepShared&) = delete;
-    SweepShared& operator=(const SweepShared&) = delete;
-    ~SweepShared() {
-        if (memory_ != nullptr) ::munmap(memory_, bytes_);
-    }
 
     [[nodiscard]] SweepControl& control() const noexcept { return *control_; }
     [[nodiscard]] std::span<SweepSlot> slots() const noexcept { return slots_; }
@@ -133,7 +139,7 @@ class SweepShared {
   private:
     SweepShared(
         void* memory, std::size_t bytes, std::uint32_t jobs, std::size_t faults, std::size_t goals)
-        : memory_(memory), bytes_(bytes) {
+        : memory_(memory, Unmap{bytes}) {
         auto* at = static_cast<std::byte*>(memory);
         control_ = new (at) SweepControl;
         constexpr std::size_t align = alignof(SweepSlot);
@@ -150,8 +156,12 @@ class SweepShared {
         PROMTACT_ASSERT(offset + (faults + goals) * sizeof(SharedCount) <= bytes);
     }
 
-    void* memory_ = nullptr;
-    std::size_t bytes_ = 0;
+    struct Unmap {
+        std::size_t bytes;
+        void operator()(void* memory) const { ::munmap(memory, bytes); }
+    };
+
+    std::unique_ptr<void, Unmap> memory_;
     SweepControl* control_ = nullptr;
     std::span<SweepSlot> slots_{};
     std::span<SharedCount> faults_{};

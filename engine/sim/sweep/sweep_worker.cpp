@@ -1,18 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include <cstring>
+#include <algorithm>
 #include <utility>
 
 #include <malloc.h>
 #include <unistd.h>
 
 #include <promtact/base/atomic_file.hpp>
+#include <promtact/sim/encoding.hpp>
 #include <promtact/sim/twin.hpp>
 
 #include "coverage_internal.hpp"
 #include "fault_draws_internal.hpp"
 #include "instrumentation_internal.hpp"
 #include "program/program_internal.hpp"
+#include "report/report_internal.hpp"
 #include "run/crash_handler_internal.hpp"
 #include "run/step_watch_internal.hpp"
 #include "shrink/case_edits_internal.hpp"
@@ -25,48 +27,6 @@ namespace {
 
 constexpr std::size_t text_max = 4096; // of a failure's words
 constexpr std::size_t case_max = std::size_t{4} << 20;
-
-void put(std::string& bytes, std::uint64_t value) {
-    bytes.append(reinterpret_cast<const char*>(&value), sizeof value);
-}
-void put(std::string& bytes, const std::string& text, std::size_t most = text_max) {
-    const std::string_view kept = std::string_view(text).substr(0, most);
-    put(bytes, kept.size());
-    bytes.append(kept);
-}
-
-/// Takes what put() wrote; the processes are of one program.
-class Taker {
-  public:
-    explicit Taker(std::string_view bytes) : bytes_(bytes) {}
-    std::uint64_t number() {
-        std::uint64_t value = 0;
-        if (bytes_.size() - at_ < sizeof value) {
-            complete_ = false;
-            return 0;
-        }
-        std::memcpy(&value, bytes_.data() + at_, sizeof value);
-        at_ += sizeof value;
-        return value;
-    }
-    std::string text() {
-        const std::uint64_t size = number();
-        if (!complete_ || bytes_.size() - at_ < size) {
-            complete_ = false;
-            return {};
-        }
-        std::string text(bytes_.substr(at_, static_cast<std::size_t>(size)));
-        at_ += text.size();
-        return text;
-    }
-    [[nodiscard]] bool complete() const noexcept { return complete_; }
-    [[nodiscard]] std::size_t taken() const noexcept { return at_; }
-
-  private:
-    std::string_view bytes_;
-    std::size_t at_ = 0;
-    bool complete_ = true;
-};
 
 void add(SharedCount& count, std::uint64_t value) {
     count.fetch_add(value, std::memory_order_relaxed);
@@ -103,24 +63,13 @@ void count_run(
 
 /// Writes a run that did not pass to the parent.
 void tell(int fd, std::uint64_t seed, const Outcome& outcome, const std::string& case_text) {
-    std::string bytes;
-    put(bytes, seed);
-    put(bytes, static_cast<std::uint64_t>(outcome.verdict));
-    put(bytes, outcome.property);
-    put(bytes, outcome.key);
-    put(bytes, outcome.text);
-    put(bytes, outcome.step);
-    put(bytes, outcome.events);
-    put(bytes, outcome.trace.high);
-    put(bytes, outcome.trace.low);
-    put(bytes, case_text, case_max);
+    SweepFailure failure{
+        .seed = seed, .outcome = outcome, .case_text = case_text.substr(0, case_max)};
+    for (std::string* text :
+         {&failure.outcome.property, &failure.outcome.key, &failure.outcome.text})
+        text->resize(std::min(text->size(), text_max));
+    const std::string bytes = to_bytes(failure);
     static_cast<void>(write_all(fd, std::as_bytes(std::span(bytes)), "the pipe of a sweep"));
-}
-
-void stop_after(SweepControl& control, std::uint64_t index) {
-    std::uint64_t last = control.last;
-    while (index < last && !control.last.compare_exchange_weak(last, index)) {
-    }
 }
 
 /// A run needs what the one before gave back. Where the system takes that in between and gives it
@@ -141,10 +90,6 @@ bool runs_twice(const SweepOptions& options, std::uint64_t index) {
     const std::uint64_t block = position / every;
     const bool whole = options.seeds == 0 || block < options.seeds / every;
     return position % every == (options.shard.of > 1 && whole ? block % every : 0);
-}
-
-bool is_failure(engine::Verdict verdict) {
-    return verdict != engine::Verdict::pass && verdict != engine::Verdict::vacuous;
 }
 
 struct SeedRun {
@@ -291,14 +236,14 @@ void sweep_worker(
                 case_text = write_recording({.protocol = protocol.name, .run = numbered(one.run)});
             }
             tell(failures_fd, seed, outcome_of(report), case_text);
-            if (!options.keep_going) stop_after(control, index);
+            if (!options.keep_going) control.stop_after(index);
         }
         const engine::Verdict verdict = std::exchange(one, {}).report.verdict; // frees the run
         if (const auto leak = leaks.after_run(); leak && !is_failure(verdict)) {
             --slot.verdicts[static_cast<std::size_t>(verdict)];
             ++slot.verdicts[static_cast<std::size_t>(leak->verdict)];
             tell(failures_fd, seed, *leak, "");
-            if (!options.keep_going) stop_after(control, index);
+            if (!options.keep_going) control.stop_after(index);
         }
         slot.index = SweepSlot::idle;
     }
@@ -307,28 +252,10 @@ void sweep_worker(
         control, slot, {.first = began_sweep, .last = ordinal == control.begun}, failures_fd);
 }
 
-std::vector<SweepFailure> take_failures(std::string& bytes) {
-    std::vector<SweepFailure> all;
-    std::size_t taken = 0;
-    while (taken < bytes.size()) {
-        Taker taker(std::string_view(bytes).substr(taken));
-        SweepFailure failure{.seed = taker.number()};
-        Outcome& outcome = failure.outcome;
-        outcome.verdict = static_cast<engine::Verdict>(taker.number());
-        outcome.property = taker.text();
-        outcome.key = taker.text();
-        outcome.text = taker.text();
-        outcome.step = taker.number();
-        outcome.events = taker.number();
-        outcome.trace.high = taker.number();
-        outcome.trace.low = taker.number();
-        failure.case_text = taker.text();
-        if (!taker.complete()) break;
-        all.push_back(std::move(failure));
-        taken += taker.taken();
-    }
-    bytes.erase(0, taken);
-    return all;
+std::optional<SweepFailure> take_failure(std::string& bytes) {
+    std::optional<SweepFailure> failure = detail::ValueReader(bytes).take<SweepFailure>();
+    if (failure) bytes.erase(0, to_bytes(*failure).size());
+    return failure;
 }
 
 } // namespace promtact::sim

@@ -3,8 +3,8 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
-#include <vector>
 
 #include "sweep_shared_internal.hpp"
 
@@ -21,7 +21,7 @@ void sweep_worker(
     const Protocol& protocol, const Scenario& scenario, const SweepOptions& options,
     const SweepShared& shared, std::uint32_t worker, int failures_fd);
 
-/// Takes the failures from what a worker has written so far; the rest stays.
-std::vector<SweepFailure> take_failures(std::string& bytes);
+/// Takes the first failure from what a worker has written so far, if it is complete.
+std::optional<SweepFailure> take_failure(std::string& bytes);
 
 } // namespace promtact::sim
