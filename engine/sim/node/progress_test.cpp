@@ -395,10 +395,8 @@ TEST_F(Progress, AChaosScenarioSaysThatItsServersDidNotRun) {
 
 /// A process that never sleeps, on the CPU that is given.
 int start_spinner(const cpu_set_t& cpu) {
-    const int parent = ::getpid();
-    const int pid = ::fork();
-    if (pid != 0) return pid;
-    if (!end_with(parent) || ::sched_setaffinity(0, sizeof cpu, &cpu) != 0) ::_exit(1);
+    if (const int pid = fork_tied(); pid != 0) return pid;
+    if (::sched_setaffinity(0, sizeof cpu, &cpu) != 0) ::_exit(1);
     for (volatile bool on = true; on;) {
     }
     ::_exit(0);
