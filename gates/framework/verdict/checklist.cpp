@@ -173,11 +173,11 @@ std::string HostVerdict::closing_line() const {
     const std::string waiver = waived.empty() ? "" : "; " + waived_text();
     if (answer != Fitness::yes)
         return "This host is " + answer_text(answer) + ": " + deciding_rows() + waiver;
-    const auto warnings =
+    const auto warned =
         static_cast<std::size_t>(std::ranges::count(checks, CheckResult::warning, &Check::result));
     const std::string skipped = not_run_text();
     return "This host is qualified: no check failed" +
-           (warnings > 0 ? ", with " + strings::counted(warnings, "warning") : "") +
+           (warned > 0 ? ", with " + strings::counted(warned, "warning") : "") +
            (load ? "; it " + load->text() : "") + (skipped.empty() ? "" : "; " + skipped) + waiver;
 }
 
