@@ -139,7 +139,7 @@ std::string reason_of_pass(const Plan& plan, const Report& report) {
     if (!report.accepted.empty()) return "only accepted causes were found";
     if (!plan.survives.empty())
         return "the program survived " + strings::joined(names_of(plan.survives));
-    if (plan.posix) return "the data was intact after every crash and error that was tried";
+    if (plan.posix) return "the data was intact after each required crash and error that was tried";
     if (report.cuts > 0) {
         return std::string("the checker accepted the data after every cut") +
                (report.cuts < 200 ? ". A bug in a narrow window needs --cuts 200 or more" : "");
