@@ -161,9 +161,10 @@ Result<gates::SyncedFile>
 prepare_file(const std::filesystem::path& directory, Layout layout, std::uint64_t region_blocks) {
     PROMTACT_TRY_ASSIGN(gates::SyncedFile file, gates::SyncedFile::create(directory, O_DIRECT));
     const auto bytes = static_cast<off_t>(region_blocks * block_bytes);
-    if (layout == Layout::overwritten)
+    if (layout == Layout::overwritten) {
         PROMTACT_TRY(fill_with_zeros(
             file.fd(), region_blocks * block_bytes, "a file in " + directory.string()));
+    }
     if (layout == Layout::unwritten || layout == Layout::keep_size) {
         const int mode = layout == Layout::keep_size ? FALLOC_FL_KEEP_SIZE : 0;
         if (::fallocate(file.fd(), mode, 0, bytes) != 0) {

@@ -281,6 +281,7 @@ run_store(Store& store, std::uint32_t threads, std::uint64_t each, std::uint32_t
     const std::vector<std::byte> value(bytes, std::byte{0x5a});
     std::vector<ThreadRun> runs(threads);
     std::vector<std::thread> running;
+    running.reserve(threads);
     const MonotonicClock clock;
     const std::uint64_t begin = clock.now_ns();
     for (std::uint32_t thread = 0; thread < threads; ++thread) {

@@ -53,6 +53,7 @@ class NodeReports {
     virtual void report_members(
         NodeId /*node*/, const std::set<NodeId>& /*members*/, std::uint64_t /*version*/) {}
     /// value: sorted JSON
+    // NOLINTNEXTLINE(performance-unnecessary-value-param): an override keeps it
     virtual void observe(NodeId /*node*/, const std::string& /*property*/, std::string /*value*/) {}
 };
 
