@@ -116,7 +116,11 @@ Result<GateReport> run_durable_write_block(const GateContext& context) {
         BlockTarget place,
         context.options().device.empty() ? loop_device(context) : named_device(context));
     place.target.filesystem = "none";
-    PROMTACT_TRY_ASSIGN(GateReport report, run_durable_writes(context, std::move(place.target)));
+    // The sabotage: no flush, everything else alike.
+    const auto mode =
+        context.sabotaged() ? uring::WriteMode::write_only : uring::WriteMode::separate;
+    PROMTACT_TRY_ASSIGN(
+        GateReport report, run_durable_writes(context, std::move(place.target), mode));
     if (!place.loop) return report;
     report.summary = "scratch loop device, not your disk: " + report.summary;
     report.parameters.push_back({"loop_direct_io", place.loop->direct_io()});

@@ -77,7 +77,10 @@ Result<GateReport> run_durable_write_file(const GateContext& context) {
     target.max_p99 = context.options().max_p99;
     target.kind = "file";
     target.filesystem = stack.mount.filesystem;
-    PROMTACT_TRY_ASSIGN(GateReport report, run_durable_writes(context, std::move(target)));
+    // The sabotage: no flush, everything else alike.
+    const auto mode =
+        context.sabotaged() ? uring::WriteMode::write_only : uring::WriteMode::separate;
+    PROMTACT_TRY_ASSIGN(GateReport report, run_durable_writes(context, std::move(target), mode));
     report.parameters.push_back({"mount_options", stack.mount.options});
     add_anonymous_mount(report, target_directory(context));
     return report;

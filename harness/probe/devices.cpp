@@ -37,10 +37,11 @@ void add_device(Section& section, const Roots& roots, const Device& device) {
     const int refused = errno;
     const std::string why =
         format_text("open {}: {}; used for {}", path, errno_name(refused), device.use);
-    if (refused == EACCES || refused == EPERM)
+    if (refused == EACCES || refused == EPERM) {
         return section.no(
             device.name, why,
             ::geteuid() == 0 ? "in a container, add: --device " + path : "run as root");
+    }
     section.no(
         device.name, why,
         format_text("needs {} in the kernel, or its module, and the node", device.option));

@@ -342,7 +342,7 @@ class Run {
     std::string backing_disk_ = backing_disk_of(place_.path);
     GateOptions options_{};
     std::vector<GateRecord> verdicts_{}; // of the gates that are done
-    bool looked_ = false; // for other users of the disk, before a gate that loads it
+    bool looked_ = false;                // for other users of the disk, before a gate that loads it
     std::size_t total_ = 0;
     MonotonicClock clock_{};
     std::chrono::nanoseconds begun_ = clock_.now();

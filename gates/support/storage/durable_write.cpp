@@ -309,9 +309,8 @@ Result<void> require_durable_space(const GateContext& context) {
     return require_space(context, bytes + 2 * log, std::max(bytes, log));
 }
 
-Result<GateReport> run_durable_writes(const GateContext& context, DurableTarget target) {
-    // The sabotage: no flush, everything else alike.
-    const WriteMode mode = context.sabotaged() ? WriteMode::write_only : WriteMode::separate;
+Result<GateReport>
+run_durable_writes(const GateContext& context, DurableTarget target, WriteMode mode) {
     const Watch watch = watch_below(target);
     const std::uint64_t blocks = durable_plan(context).operations();
     TimedTarget timed{

@@ -41,9 +41,10 @@ DurablePlan durable_plan(const GateContext& context) noexcept;
 /// Errors: as require_space(), for a file or loop device that holds the plan.
 Result<void> require_durable_space(const GateContext& context);
 
-/// Asks for the evidence of a flush per write, also in the control, which omits the flushes.
+/// Writes by the given mode and asks for the evidence of a flush per write, whatever the mode.
 /// Where flushes cannot be counted, the verdict is unsupported and the latency is still reported.
 /// Errors: of the ring and the device.
-Result<GateReport> run_durable_writes(const GateContext& context, DurableTarget target);
+Result<GateReport>
+run_durable_writes(const GateContext& context, DurableTarget target, uring::WriteMode mode);
 
 } // namespace promtact::gates
