@@ -37,7 +37,7 @@ def gates(promtact: str, which: str, obstacles: Obstacles, directory: str = ".")
 
 
 def unprivileged() -> Obstacles:
-    return dict.fromkeys(NETWORK, ("denied", "CAP_"))
+    return dict.fromkeys((*NETWORK, "durable_write_block"), ("denied", "CAP_"))
 
 
 def gates_user() -> str:

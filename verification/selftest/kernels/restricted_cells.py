@@ -62,8 +62,10 @@ def image() -> str:
 def podman_gates() -> str:
     """Podman: the image's `probe` and `gates --host-only`"""
     # Podman's filter answers as a kernel without io_uring does.
-    return gates(f"{PODMAN} {image()}", HOST,
-                 unprivileged() | {"uring_probe": ("unsupported", "seccomp")}, "/work")
+    obstacles = {"uring_probe": ("unsupported", "seccomp"),
+                 "storage_faults": ("blocked", "uring_probe"),
+                 "durable_write_block": ("unsupported", "/dev/loop-control")}
+    return gates(f"{PODMAN} {image()}", HOST, unprivileged() | obstacles, "/work")
 
 
 def advised_flags(command: str) -> list[str]:
