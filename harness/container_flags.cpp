@@ -61,6 +61,7 @@ std::string container_advice(const ContainerNeeds& needs) {
         flags += for_capability(name);
     flags += for_apparmor();
     if (needs.relay || needs.packets) flags += for_capability("NET_RAW");
+    if (needs.workers) flags += for_capability("SYS_PACCT");
     if (needs.relay) flags += for_device("/dev/net/tun");
     if (needs.fuse) flags += for_device("/dev/fuse");
     if (needs.loop) flags += for_loop_devices();

@@ -16,6 +16,7 @@ struct ContainerNeeds {
     bool sysctls = false; // those of its own namespaces
     bool handles = false; // open_by_handle_at(2), to replay a recording on a real file system
     bool packets = false; // a packet socket alone
+    bool workers = false; // acct(2), to see the crash of a worker process
 };
 
 /// A line that ends with the flags. Empty outside a container, and if nothing is missing.

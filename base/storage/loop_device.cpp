@@ -33,8 +33,8 @@ Result<UniqueFd> open_control() {
     if (errno == ENOENT || errno == ENODEV || errno == ENXIO) {
         return Error{
             Errc::unsupported, errno,
-            "open /dev/loop-control: the kernel lacks CONFIG_BLK_DEV_LOOP or the loop module is "
-            "not loaded"};
+            "open /dev/loop-control: the kernel lacks CONFIG_BLK_DEV_LOOP, the loop module is not "
+            "loaded, or a container hides the device"};
     }
     if (errno == EACCES || errno == EPERM) {
         return Error{

@@ -290,7 +290,9 @@ ContainerNeeds needs_of(const Job& job) {
                  std::ranges::any_of(plan->faults, relayed),
         .fuse = disks,
         .loop = disks && plan->cluster.disk->file_system != "posix",
-        .packets = plan->cluster.await_contact};
+        .packets = plan->cluster.await_contact,
+        .workers = plan->cluster.speaks == chaos::Dialect::none && !plan->cluster.loopback &&
+                   !std::ranges::contains(plan->cluster.leave_out, "workers")};
 }
 
 int report_with_advice(const Error& error, const ContainerNeeds& needs) {
@@ -324,6 +326,7 @@ int run_job(Job job) {
     job.run.server = process::this_program().string();
     job.run.progress = [](const std::string& line) { print_lines(stderr, line); };
     const Result<int> code = job.search ? run_search(job) : run_scenario(job);
+    if (code && *code == 77) print_lines(stderr, container_advice(needs_of(job)));
     if (code) return *code;
     const int exit = report_with_advice(code.error(), needs_of(job));
     return conclude_error(job, code.error(), exit);

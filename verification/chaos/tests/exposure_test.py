@@ -78,6 +78,14 @@ class Exposure(Case):
         self.finish(self.chaos(server(CRASH, mayExit=["worker"])), 0, "allowed: the worker")
         self.finish(self.chaos(server("sh -c 'trap : BUS; kill -BUS $$; kill -TERM $$'")), 0)
 
+    def test_a_container_that_cannot_see_workers_is_told_which_flag_it_lacks(self):
+        words = ["unshare", "--pid", "--fork", "--mount-proc", "setpriv", "--bounding-set",
+                 "-sys_pacct", PROMTACT, "chaos", "-c", "out.json", "--yes-really", "--out", "out"]
+        self.finish(self.chaos(server(":")), 0)
+        done = subprocess.run(words, cwd=self.home, capture_output=True, text=True, timeout=200)
+        self.assertEqual(done.returncode, 77, done.stdout + done.stderr)
+        self.assertRegex(done.stderr, "start this container as root, and add:.* SYS_PACCT")
+
     def test_a_worker_is_named_after_its_program_and_not_its_last_thread(self):
         (self.home / "indexer-of-the-shards").symlink_to(sys.executable)
         (self.home / "w.py").write_text(THREADS)
