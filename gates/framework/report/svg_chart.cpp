@@ -18,8 +18,8 @@ namespace {
 using markup::Axis;
 
 constexpr std::int64_t height = 300;
-constexpr std::int64_t left = 50;
-constexpr std::int64_t right = 740;
+constexpr std::int64_t left_edge = 50;
+constexpr std::int64_t right_edge = 740;
 constexpr std::int64_t top = 44;
 constexpr std::int64_t bottom = 254;
 constexpr std::int64_t bars = 60;
@@ -27,7 +27,7 @@ constexpr std::array<std::string_view, 8> colours{"#b0b0b0", "#c8a46a", "#7fb07f
                                                   "#d08c8c", "#6aa5b8", "#8c8c5a", "#1f5fa8"};
 
 Axis value_axis(std::uint64_t min, std::uint64_t max) {
-    return {markup::Scale::logarithmic, min, max, left, right};
+    return {markup::Scale::logarithmic, min, max, left_edge, right_edge};
 }
 
 Axis count_axis(std::uint64_t most) {
@@ -35,7 +35,7 @@ Axis count_axis(std::uint64_t most) {
 }
 
 std::string axis_labels(const Axis& axis, std::string_view unit) {
-    std::string out = markup::line(left, bottom, right, bottom, "#444444");
+    std::string out = markup::line(left_edge, bottom, right_edge, bottom, "#444444");
     for (const std::uint64_t value : axis.ticks(64)) {
         const std::int64_t x = axis.at(value);
         out += markup::line(x, bottom, x, bottom + 5, "#444444");
@@ -52,7 +52,7 @@ std::string percentile_marks(const Histogram& histogram, const Axis& axis, std::
     for (const auto& [name, value] : marks) {
         const std::int64_t x = axis.at(value);
         const std::int64_t y = top - 10 + row * 14;
-        const bool flip = x > right - 130;
+        const bool flip = x > right_edge - 130;
         out += markup::line(x, y + 3, x, bottom, "#b03030");
         out += markup::label(
             flip ? x - 4 : x + 4, y + 4, flip ? "end" : "start",
@@ -81,7 +81,7 @@ curve_path(const Histogram& histogram, const Axis& axis, std::string_view colour
         seen += bucket.count;
         point(x, count_axis(histogram.count()).at(seen));
     }
-    point(right, last_y);
+    point(right_edge, last_y);
     return "<polyline fill=\"none\" stroke=\"" + std::string(colour) + "\" stroke-width=\"" +
            (strong ? "2" : "1") + "\" points=\"" + points + "\"/>\n";
 }
@@ -94,7 +94,8 @@ histogram_svg(const Histogram& histogram, std::string_view title, std::string_vi
     const Axis axis = value_axis(histogram.min(), histogram.max());
     std::array<std::uint64_t, bars> counts{};
     for (const Histogram::Bucket& bucket : histogram.buckets()) {
-        const std::int64_t bar = (axis.at(bucket.low) - left) * bars / (right - left);
+        const std::int64_t bar =
+            (axis.at(bucket.low) - left_edge) * bars / (right_edge - left_edge);
         counts[static_cast<std::size_t>(std::min(bar, bars - 1))] += bucket.count;
     }
     const Axis heights = count_axis(*std::max_element(counts.begin(), counts.end()));
@@ -102,8 +103,8 @@ histogram_svg(const Histogram& histogram, std::string_view title, std::string_vi
     for (std::int64_t i = 0; i < bars; ++i) {
         const std::uint64_t count = counts[static_cast<std::size_t>(i)];
         if (count == 0) continue;
-        const std::int64_t x = left + i * (right - left) / bars;
-        const std::int64_t next = left + (i + 1) * (right - left) / bars;
+        const std::int64_t x = left_edge + i * (right_edge - left_edge) / bars;
+        const std::int64_t next = left_edge + (i + 1) * (right_edge - left_edge) / bars;
         // A rare value is still a value: every bar is at least one pixel high.
         const std::int64_t y = std::min(heights.at(count), bottom - 1);
         out += markup::box(x, y, next - x - 1, bottom - y, "#4a7fb5");
@@ -111,7 +112,7 @@ histogram_svg(const Histogram& histogram, std::string_view title, std::string_vi
     out += axis_labels(axis, unit);
     out += percentile_marks(histogram, axis, unit);
     out += markup::label(
-        left, height - 8, "start",
+        left_edge, height - 8, "start",
         grouped(histogram.count()) + " samples, " + value_text(histogram.min(), unit) + " to " +
             value_text(histogram.max(), unit) + ", logarithmic axis");
     return markup::chart(title, height, out);
@@ -132,8 +133,8 @@ cdf_svg(const std::vector<Curve>& curves, std::string_view title, std::string_vi
     std::string out = axis_labels(axis, unit);
     for (const std::uint64_t percent : {0U, 25U, 50U, 75U, 100U}) {
         const std::int64_t y = count_axis(100).at(percent);
-        out += markup::line(left, y, right, y, "#dddddd");
-        out += markup::label(left - 6, y + 4, "end", std::to_string(percent) + " %");
+        out += markup::line(left_edge, y, right_edge, y, "#dddddd");
+        out += markup::label(left_edge - 6, y + 4, "end", std::to_string(percent) + " %");
     }
     for (std::size_t i = 0; i < curves.size(); ++i) {
         // The newest takes the strong colour however many there are.
@@ -141,7 +142,7 @@ cdf_svg(const std::vector<Curve>& curves, std::string_view title, std::string_vi
         out += curve_path(*curves[i].histogram, axis, colours[colour], i + 1 == curves.size());
         const auto row = static_cast<std::int64_t>(curves.size() - 1 - i);
         out += markup::label(
-            right - 4, bottom - 10 - row * 14, "end", curves[i].name, colours[colour]);
+            right_edge - 4, bottom - 10 - row * 14, "end", curves[i].name, colours[colour]);
     }
     return markup::chart(title, height, out);
 }
